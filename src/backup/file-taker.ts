@@ -35,6 +35,8 @@ type FileId = Pick<StoredFile, 'kind' | 'fileNumber' | 'identity'>;
 interface TakerOptions {
   readonly mayLink: boolean;
   readonly isQuick: boolean;
+  /** The names of stored files that are known to be intact. */
+  readonly verified: ReadonlySet<string>;
   readonly bytesPerSecond: number | undefined;
   readonly signal: AbortSignal | undefined;
 }
@@ -56,6 +58,7 @@ export class FileTaker {
   readonly #pinned: PinnedState;
   readonly #mayLink: boolean;
   readonly #isQuick: boolean;
+  readonly #verified: ReadonlySet<string>;
   readonly #cancel: Int32Array<SharedArrayBuffer>;
   /**
    * The files of earlier backups, including interrupted ones. A key has several if a replacement got a different
@@ -72,7 +75,7 @@ export class FileTaker {
     parts: DbParts,
     backups: Destination,
     pinned: PinnedState,
-    { mayLink, isQuick, bytesPerSecond, signal }: TakerOptions,
+    { mayLink, isQuick, verified, bytesPerSecond, signal }: TakerOptions,
     cancel: Int32Array<SharedArrayBuffer>,
   ) {
     this.#parts = parts;
@@ -81,6 +84,7 @@ export class FileTaker {
     this.#pinned = pinned;
     this.#mayLink = mayLink;
     this.#isQuick = isQuick;
+    this.#verified = verified;
     this.#cancel = cancel;
     const limiter = new RateLimiter(parts.env.clock, bytesPerSecond);
     this.#transfer = {
@@ -166,6 +170,8 @@ export class FileTaker {
   async #firstSound(copies: readonly StoredFile[]): Promise<StoredFile | undefined> {
     const [first] = copies;
     if (first === undefined || (this.#isQuick && copies.length === 1)) return first;
+    const verified = copies.find((copy) => this.#verified.has(storedName(copy)));
+    if (verified !== undefined) return verified;
     const file = this.#backups.pathOf(storedName(first));
     try {
       for (const copy of copies) if (await this.#backups.isSound(copy, this.#transfer)) return copy;

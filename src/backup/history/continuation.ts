@@ -53,11 +53,11 @@ export async function restoredPointOf(
 }
 
 /**
- * True if a chain awaits its first base, and its database was restored from this target. That restore has verified
- * every file which the base can share, so the base need not read them again. No write can be restored until the base
- * exists.
+ * If a chain awaits its first base, and its database was restored from this target, returns the id of the backup that
+ * the restore has read. The base need not read the files of that backup again, which matters because no write can be
+ * restored until the base exists. The restore says nothing about the files of other backups.
  */
-export function sharesVerifiedFiles(store: ObjectStore, { origin, baseId }: Chain, note: Origin | undefined): boolean {
-  const isFirstBase = baseId === undefined && isOfRestore(origin?.forkPoint);
-  return isFirstBase && note?.verified?.target === store.location;
+export function verifiedBackupId(store: ObjectStore, chain: Chain, note: Origin | undefined): number | undefined {
+  const isFirstBase = chain.baseId === undefined && isOfRestore(chain.origin?.forkPoint);
+  return isFirstBase && note?.verified?.target === store.location ? note.verified.id : undefined;
 }

@@ -21,6 +21,8 @@ import { decodeForkPoint, encodeForkPoint, type FollowerFork, type ForkPoint, is
 const ANCESTORS_MAX = 100;
 /** A note forgets its oldest fork points from other targets beyond this number. */
 const EARLIER_MAX = 16;
+/** A note forgets its oldest targets beyond this number. */
+const TARGETS_MAX = 16;
 
 /** A point of a chain. `position` is a token of the database that has written it. */
 export interface ChainPoint {
@@ -60,6 +62,8 @@ export interface Origin {
   readonly continuation?: Continuation | undefined;
   /** Set if the database was restored. */
   readonly verified?: VerifiedBackup | undefined;
+  /** The locations of the targets that have accepted a write of this workdir's follower, newest first. */
+  readonly targets?: readonly string[] | undefined;
 }
 
 /** What a chain records about the history before it. The fields stay valid when a prune removes earlier chains. */
@@ -182,7 +186,29 @@ export class OriginNote {
       earlier: Array.isArray(earlier) ? earlier.flatMap((one) => decodeForkPoint(one) ?? []) : [],
       continuation: decodeContinuation(fields['continuation']),
       verified: decodeVerified(fields['verified']),
+      targets: 'targets' in fields ? textsOf(fields['targets']) : undefined,
     };
+  }
+
+  /** True if the workdir has followed the target at this location, or was restored from it. */
+  knowsTarget(location: string): boolean {
+    const note = this.read();
+    return note?.verified?.target === location || note?.targets?.includes(location) === true;
+  }
+
+  /** Records that a target has accepted a write. If the note cannot be written, the target only stays unknown. */
+  addTarget(location: string): Promise<void> {
+    return this.#run(this.#addTargetSteps(location));
+  }
+
+  *#addTargetSteps(location: string): SyncSteps {
+    const before = this.read();
+    if (before === undefined) return;
+    try {
+      yield* this.#writeSteps({ ...before, targets: [location, ...(before.targets ?? [])].slice(0, TARGETS_MAX) });
+    } catch (error) {
+      if (!(error instanceof IoError)) throw error;
+    }
   }
 
   /** @throws (rejects) IoError */
@@ -195,7 +221,7 @@ export class OriginNote {
     yield* this.#writeSteps(origin);
   }
 
-  *#writeSteps({ ancestors, forkPoint, earlier, continuation, verified }: Origin): SyncSteps {
+  *#writeSteps({ ancestors, forkPoint, earlier, continuation, verified, targets }: Origin): SyncSteps {
     const text = jsonLine({
       database: this.#database,
       ancestors,
@@ -203,6 +229,7 @@ export class OriginNote {
       earlier: earlier?.map(encodeForkPoint),
       continuation,
       verified,
+      targets,
     });
     yield* replaceTextSteps(this.#fs, this.#directory, ORIGIN_NAME, text);
   }

@@ -8,7 +8,7 @@ import type { Env } from '../../base/env.js';
 import { CorruptionError, NokvError } from '../../base/errors.js';
 import type { ObjectStore } from '../../base/object-store.js';
 import { Backoff, backoffMs } from '../../base/time/backoff.js';
-import { sharesVerifiedFiles } from '../history/continuation.js';
+import { verifiedBackupId } from '../history/continuation.js';
 import type { OriginNote } from '../history/origin.js';
 import { backupIds, locationOf } from '../target/target.js';
 import { type FullBackup, preferredBases, readFullBackups } from './bases.js';
@@ -34,9 +34,9 @@ export interface KeeperHost {
   /** The chain that is being written, or undefined after a gap. */
   chain(): string | undefined;
   /**
-   * Takes a full backup, and resolves when the log has passed it. `isVerified` is that of `ChangeSource.fullBackup`.
+   * Takes a full backup, and resolves when the log has passed it. `verifiedId` is that of `ChangeSource.fullBackup`.
    */
-  fullBackup(isVerified: boolean): Promise<void>;
+  fullBackup(verifiedId: number | undefined): Promise<void>;
   onChecked(): void;
   /** Makes the follower open the log again, which replaces a chain that cannot be read. */
   reopen(): void;
@@ -54,8 +54,8 @@ export class BaseKeeper {
   readonly #backoff = new Backoff(RETRY_FIRST_MS, RETRY_MAX_MS);
   /** The backups in a row that have not become the base of their chain. */
   #useless = 0;
-  /** True if the last check has found no base, and a restore has verified the files that the first one can share. */
-  #isVerified = false;
+  /** If the last check has found no base: the backup whose files a restore has verified. */
+  #verifiedId: number | undefined;
 
   constructor(host: KeeperHost) {
     this.#host = host;
@@ -95,7 +95,7 @@ export class BaseKeeper {
     const dueMs = await this.#untilDueMs(chain);
     if (dueMs > 0) return this.#checkIn(dueMs);
     const startMs = host.env.clock.monotonicMs();
-    await host.fullBackup(this.#isVerified);
+    await host.fullBackup(this.#verifiedId);
     if (host.chain() !== chain) return 0;
     await this.#untilDueMs(chain);
     this.#useless = this.basedChain === chain ? 0 : this.#useless + 1;
@@ -144,13 +144,13 @@ export class BaseKeeper {
   /** Marks the first base of a chain, so that readers can tell a deleted base from one that is still being taken. */
   async #newestBase(id: string): Promise<FullBackup | undefined> {
     const { store, signal } = this.#host;
-    this.#isVerified = false;
+    this.#verifiedId = undefined;
     const chain = await this.#openChain(id);
     const { value: span } = await spansOf(chain).next();
     if (span === undefined) return undefined;
     const { backups } = await readFullBackups(store, signal);
     const base = (await preferredBases(chain, backups.toReversed(), span.from))[0]?.backup;
-    if (base === undefined) this.#isVerified = sharesVerifiedFiles(store, chain, this.#host.originNote?.read());
+    if (base === undefined) this.#verifiedId = verifiedBackupId(store, chain, this.#host.originNote?.read());
     else if (chain.baseId === undefined) await store.put(baseName(id, base.id), new Uint8Array(0), signal);
     return base;
   }

@@ -161,10 +161,10 @@ export interface ChangeSource {
   /** Reports that the target has everything before `point`, so that the source may release that history. */
   stored(point: LogPoint): void;
   /**
-   * Adds an ordinary full backup of the present state to the target. It runs concurrently with the other calls. If
-   * `isVerified` is true, a restore has verified the files that the backup can share.
+   * Adds an ordinary full backup of the present state to the target. It runs concurrently with the other calls.
+   * `verifiedId` names a backup whose files a restore has verified, so that they can be shared without being read.
    */
-  fullBackup(signal: AbortSignal, isVerified?: boolean): Promise<unknown>;
+  fullBackup(signal: AbortSignal, verifiedId?: number): Promise<unknown>;
 }
 
 /** The size of the keys and the value of a change. */

@@ -84,6 +84,8 @@ export interface FollowerOptions {
    * backups.
    */
   readonly outlastsOutage?: boolean | undefined;
+  /** If true, the start lasts until the first checkpoint, and fails with the first error before it. */
+  readonly awaitsCheckpoint?: boolean | undefined;
   /**
    * Writes the users of a workdir again, so that the log records them. The follower calls it before it continues a
    * chain whose last chunk does not report the users (logged-users.ts). It never rejects.
@@ -197,7 +199,7 @@ class Follower implements LogFollower {
       fullBackupEveryMs: options.fullBackupEveryMs ?? Infinity,
       originNote: options.originNote,
       chain: () => this.#chain,
-      fullBackup: (isVerified) => this.#fullBackup(isVerified),
+      fullBackup: (verifiedId) => this.#fullBackup(verifiedId),
       onChecked: () => this.#publish(),
       reopen: () => void (this.#writer = undefined),
       onError: (error) => this.#warn('full backup failed; will retry', error),
@@ -213,8 +215,10 @@ class Follower implements LogFollower {
     void this.#keepAlive();
     try {
       await this.#start();
+      if (this.#options.awaitsCheckpoint === true) await this.checkpoint();
     } catch (error) {
       this.#end(error);
+      await this.done.catch(() => undefined);
       throw error;
     } finally {
       this.#isStarting = false;
@@ -566,8 +570,8 @@ class Follower implements LogFollower {
     };
   }
 
-  async #fullBackup(isVerified: boolean): Promise<void> {
-    await this.#source.fullBackup(this.#abort.signal, isVerified);
+  async #fullBackup(verifiedId: number | undefined): Promise<void> {
+    await this.#source.fullBackup(this.#abort.signal, verifiedId);
     this.#counts.fullBackups++;
     this.#env.log.write('debug', 'full backup for the change log taken', {
       target: this.#store.location,
@@ -628,7 +632,9 @@ class Follower implements LogFollower {
     }
   }
 
-  #warn(event: string, { code, message }: NokvError): void {
+  #warn(event: string, error: NokvError): void {
+    if (this.#isStarting && this.#options.awaitsCheckpoint === true) return this.#end(error);
+    const { code, message } = error;
     this.#counts.errors++;
     this.#lastError = message;
     const fields = { target: this.#store.location, lagMs: this.stats().lagMs, message };

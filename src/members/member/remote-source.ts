@@ -108,10 +108,10 @@ export class RemoteSource implements OpenSource {
   }
 
   /** The backup gets the run from here, because a new owner may have deleted the run note a moment ago. */
-  fullBackup(signal: AbortSignal, isVerified?: boolean): Promise<unknown> {
+  fullBackup(signal: AbortSignal, verifiedId?: number): Promise<unknown> {
     const parts = this.#parts;
     const refresh = (): void => parts.core.member?.catchUp();
-    return this.#backUp(signal, parts, refresh, () => this.run, isVerified);
+    return this.#backUp(signal, parts, refresh, () => this.run, verifiedId);
   }
 
   /** Resolves when another member can follow. If the owner cannot be reached, the claim ends with the connection. */

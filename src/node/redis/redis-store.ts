@@ -55,6 +55,8 @@ export async function optionsOf(file: string | undefined): Promise<OpenOptions> 
 /** Where and how a gateway keeps the change log of its database. */
 export interface BackupSettings extends FollowBackupOptions {
   readonly target: string;
+  /** Aborts the wait for a new target. */
+  readonly startSignal?: AbortSignal | undefined;
 }
 
 /**
@@ -73,13 +75,15 @@ export async function openDatabaseStore(
     if (backup !== undefined) {
       // The follower starts before the backend, because the times of earlier writes would be unknown.
       const { followBackup } = await import('../../backup/log/follow-database.js');
-      const { target, ...rest } = backup;
+      const { target, startSignal, ...rest } = backup;
       const rewriteUsers = (): Promise<void> =>
         users.rewrite().catch((error: unknown) => {
           const message = 'change log may lack the users; take a full backup';
           env.log.write('warn', message, { error: String(error) });
         });
-      await followBackup(db.parts, target, rest, { outlastsOutage: true, rewriteUsers });
+      // The full backup of a database with rows may take too long for its clients to wait.
+      const awaitsCheckpoint = [...db.scan({ limit: 1 })].length === 0;
+      await followBackup(db.parts, target, rest, { outlastsOutage: true, awaitsCheckpoint, rewriteUsers, startSignal });
     }
     const backend = await openEmbeddedBackend(env, db);
     return {

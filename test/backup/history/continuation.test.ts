@@ -256,6 +256,27 @@ describe('a restored database begins a new log', () => {
     expect((await site.restore(LATEST)).keys).toBe('a b c');
   });
 
+  it('whose base shares no corrupt file that the restore has not read', async () => {
+    const site = new Site();
+    const first = await site.open('/db');
+    await first.db.put('large', 'v'.repeat(5000));
+    await first.follow();
+    await first.close();
+    // Backup 1 has the open value-log segment as a piece, and backup 2 has the same bytes as a sealed file.
+    const intact = site.env.fs.list(`${TARGET}/files`);
+    const second = await site.open('/db');
+    await second.follow();
+    await second.db.backup(TARGET);
+    await second.close();
+    expect(site.env.fs.list(`${TARGET}/files`).filter((name) => !intact.includes(name))).toEqual([
+      expect.stringMatching(/\.vlog$/),
+    ]);
+    corruptFiles(site, intact);
+    await redeploy(site, { id: 1, ...LATEST });
+    await site.run('/db', 'c');
+    expect((await site.restore(LATEST)).keys).toBe('c large');
+  });
+
   it.each<RestoreOptions>([LATEST, { id: 1 }])(
     'if it was restored from a mirror of the target, whose own files are corrupt: %o',
     async (options) => {
