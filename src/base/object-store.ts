@@ -133,8 +133,6 @@ export interface TargetSealing {
    * store
    */
   keepKeyFiles(isForced: boolean, signal?: AbortSignal): Promise<void>;
-  /** Returns the id of the key that the key files needed when they were last read or written. */
-  lastKeyId(): string | undefined;
   /** Returns the name under which an object is stored. Call it after `read`. */
   storedName(name: string): string;
   /**

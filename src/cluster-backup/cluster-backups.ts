@@ -10,7 +10,7 @@ import { withKeys } from '../base/encryption-keys/keys.js';
 import { type ClusterFlags, clusterOf, credentialsOf } from '../client/connect-to.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { type ClusterBackupOptions, connectAndBackUp } from './backup-cluster.js';
-import { nodeKeyWarning } from './node-key-warning.js';
+import { openClusterTarget } from './cluster-target.js';
 import {
   type AbandonOptions,
   abandonRestore,
@@ -18,20 +18,16 @@ import {
   restoreIntoCluster,
 } from './restore/restore-cluster.js';
 
-/** @throws (rejects) the errors of `connect`, of `openTarget` and of `backupCluster` */
-export function backupClusterAt(
+/** @throws (rejects) the errors of `connect`, of `openClusterTarget` and of `backupCluster` */
+export async function backupClusterAt(
   flags: ClusterFlags,
   target: string,
-  options: ClusterBackupOptions & TargetOptions & { readonly onWarning?: (text: string) => void },
+  options: ClusterBackupOptions & TargetOptions,
 ): Promise<ClusterBackupRecord> {
   const env = withKeys(createNodeEnv(), options);
-  return withTarget(env, target, options, async (store) => {
-    const cluster = { addresses: flags.cluster ?? '', credentials: credentialsOf(flags) };
-    const record = await connectAndBackUp(env, cluster, store, options);
-    const warning = nodeKeyWarning(env, store);
-    if (warning !== undefined) options.onWarning?.(warning);
-    return record;
-  });
+  const cluster = { addresses: flags.cluster ?? '', credentials: credentialsOf(flags) };
+  const store = await openClusterTarget(env, target, options);
+  return connectAndBackUp(env, cluster, store, options).finally(() => store.close());
 }
 
 /** @throws (rejects) the errors of `openTarget` and of `restoreIntoCluster` */

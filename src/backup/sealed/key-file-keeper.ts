@@ -47,10 +47,6 @@ export class KeyFileKeeper {
     this.#env = env;
   }
 
-  get keyId(): string | undefined {
-    return this.#last?.file.keyId;
-  }
-
   remember(last: Remembered): void {
     this.#last = last;
     this.#checkedMs = this.#env.clock.monotonicMs();

@@ -57,7 +57,6 @@ class SealedStore extends ForwardingStore {
       repair: (lock, signal) => keys.repair(inner, lock, signal),
       changeKey: (lock, key, signal) => keys.changeKey(inner, lock, key, signal),
       keepKeyFiles: (isForced, signal) => keys.keeper.keep(inner, isForced, signal),
-      lastKeyId: () => keys.keeper.keyId,
       storedName: (name) => keys.cipher?.names.seal(name) ?? name,
       rangesOf: (name) => this.#rangesOf(name),
       around: (other) => new SealedStore(env, other, keys),

@@ -1,5 +1,5 @@
 /**
- * Keeps a restore from writing encrypted rows into plain stores unnoticed. Each store has its own key, which a restore
+ * Keeps a restore from writing encrypted rows into plain stores by mistake. Each store has its own key, which a restore
  * cannot supply.
  */
 
@@ -12,30 +12,23 @@ import { answeredNodes } from '../../client/admin/cluster-status.js';
 import { isPdStore } from '../../rpc/pd-region.js';
 
 /**
- * Returns a warning if the backup is encrypted and a store that answers is plain, unless `env` asks for plain files.
- * @throws (rejects) NokvError NOKV_INVALID instead if `env` has a key for workdirs, because the user then expects
- * encrypted files
+ * Refuses plain stores if the backup is encrypted, or if `env` has a key for workdirs, unless `env` asks for plain
+ * files. Only the stores that answer are checked.
+ * @throws (rejects) NokvError NOKV_INVALID
  */
-export async function checkPlainStores(
-  env: Env,
-  admin: AdminSession,
-  source: RestoreSource,
-): Promise<string | undefined> {
+export async function checkPlainStores(env: Env, admin: AdminSession, source: RestoreSource): Promise<void> {
   const keys = env.keys?.encryptionKey;
-  // A restore into a workdir also reports the plain copy of an encrypted target whose database was plain.
   const isEncrypted = source.store.sealing !== undefined || isOfEncrypted(source);
-  if (keys === undefined ? !isEncrypted : keys.length === 0) return undefined;
+  if (keys === undefined ? !isEncrypted : keys.length === 0) return;
   const plain = answeredNodes((await admin.clusterStatus()).nodes)
     .map(({ status }) => status)
     .filter(({ storeId, isEncrypted }) => !isPdStore(storeId) && isEncrypted !== true)
     .map(({ storeId }) => storeId)
     .sort((a, b) => a - b);
-  if (plain.length === 0) return undefined;
+  if (plain.length === 0) return;
   const stores = plain.length === 1 ? `store ${plain[0]} has no key` : `stores ${plain.join(', ')} have no key`;
-  if (keys === undefined) {
-    return `the backup is encrypted, but ${stores}, so the rows will lie in plain files; --encryption-key-file none confirms that`;
-  }
-  throw new NokvError('NOKV_INVALID', `Cannot restore with a key for the data: ${stores}`, {
+  const what = keys === undefined ? 'an encrypted backup into plain files' : 'with a key for the data';
+  throw new NokvError('NOKV_INVALID', `Cannot restore ${what}: ${stores}`, {
     hint: 'Start the stores on empty workdirs with a key. For plain files, give --encryption-key-file none and --backup-key-file',
     details: { option: 'encryptionKey', stores: plain.join(', ') },
   });

@@ -118,8 +118,7 @@ export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
     const { to, 'staging-dir': stagingDirectory } = this.flags;
     if (to !== undefined) return restoreBackup(from, to, options);
     const { restoreClusterAt } = await import('../../cluster-backup/cluster-backups.js');
-    const onPlainStores = (warning: string): void => this.caution(warning);
-    return restoreClusterAt(this.flags, from, { ...options, stagingDirectory, onPlainStores });
+    return restoreClusterAt(this.flags, from, { ...options, stagingDirectory });
   }
 
   async #abandon(): Promise<{ abandoned: boolean }> {

@@ -1,12 +1,11 @@
 /** The process behind `nokv backup follow`: the target, the metrics endpoint, and the follower of a cluster. */
 
 import type { LogFollower } from '../../backup/log/follower.js';
-import { openTarget } from '../../backup/target/target.js';
 import type { LogLevel } from '../../base/env.js';
 import type { S3Options } from '../../base/object-store.js';
 import { type ClusterFlags, credentialsOf, seedAddressesOf } from '../../client/connect-to.js';
+import { openClusterTarget } from '../../cluster-backup/cluster-target.js';
 import { followCluster } from '../../cluster-backup/follow/follow-cluster.js';
-import { nodeKeyWarning } from '../../cluster-backup/node-key-warning.js';
 import { tlsStats } from '../../config/tls-stats.js';
 import { backupLogStats } from '../../engine/backup-log-stats.js';
 import { createNodeEnv } from '../../env/node-env.js';
@@ -39,12 +38,12 @@ export interface FollowerNode {
 const HEALTHY_LAG_MS = 60_000;
 const NOT_FOUND: SiteAnswer = { status: 404, headers: {}, body: 'not found\n' };
 
-/** @throws (rejects) the errors of `openTarget` and `followCluster`; IoError if the address of the metrics is in use */
+/** @throws (rejects) the errors of `openClusterTarget` and `followCluster`; IoError if the address of the metrics is in use */
 export async function startFollowerNode(options: FollowerNodeOptions): Promise<FollowerNode> {
   const { cluster, maxLagMs, fullBackupEveryMs, bytesPerSecond, signal } = options;
   const [addresses, credentials] = [seedAddressesOf(cluster), credentialsOf(cluster)];
   const env = createNodeEnv({ logLevel: options.logLevel });
-  const store = await openTarget(env, options.target, { s3: options.s3 });
+  const store = await openClusterTarget(env, options.target, { s3: options.s3 });
   const tls = (): object => ({ tls: tlsStats({ client: credentials.tls }, env.clock.nowMs()) });
   const starting = new AbortController();
   const cancel = (): void => starting.abort(signal.reason);
@@ -67,8 +66,6 @@ export async function startFollowerNode(options: FollowerNodeOptions): Promise<F
   } finally {
     signal.removeEventListener('abort', cancel);
   }
-  const warning = nodeKeyWarning(env, store);
-  if (warning !== undefined) env.log.write('warn', 'backups use the key of a node', { message: warning });
   const started = follower;
   const stop = (): Promise<void> => started.stop().finally(close);
   return { follower, location: store.location, metricsUrl: metrics?.url, stop };

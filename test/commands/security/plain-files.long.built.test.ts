@@ -1,6 +1,6 @@
 /** The commands that name keys, and those that keep rows out of plain files or report such files. */
 
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
 import { suiteDirectory } from '../../env/temp-directory.js';
@@ -71,22 +71,30 @@ it('sst build sorts while the variable of a key is set', () => {
   expect(run('sst build rows.jsonl --out tables --sort', VARIABLE).status).toBe(0);
 });
 
-it('a restore into plain stores refuses a data key, and otherwise warns', async () => {
+it('a restore into plain stores needs an explicit choice', async () => {
   const cluster = await startCluster('plain', '');
   const refused = run(`backup restore --from sealed ${cluster} ${KEY}`);
   expect([refused.status, refused.stderr]).toEqual([2, expect.stringContaining('store 1 has no key')]);
-  const warned = run(`backup restore --from sealed ${cluster} --backup-key-file data.key`);
-  expect([warned.status, warned.stderr]).toEqual([0, expect.stringContaining('warning: the backup is encrypted')]);
+  const restore = `backup restore --from sealed ${cluster} --backup-key-file data.key`;
+  expect(run(restore)).toMatchObject({
+    status: 2,
+    stderr: expect.stringContaining('--encryption-key-file none') as string,
+  });
+  expect(outputOf(run(`${restore} --encryption-key-file none`))).toContain('restored backup');
 
   writeFileSync(join(base, 'old.aof'), '*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n');
   outputOf(run(`redis import old.aof ${cluster}`, VARIABLE));
 });
 
-it('an encrypted cluster names the key of its backups, and its doctor the plain files', async () => {
+it('an encrypted cluster gives a new target no key of a node, and its doctor names the plain files', async () => {
   const cluster = await startCluster('keyed', ` ${KEY}`);
-  const inherited = run(`backup create ${cluster} --to by-node`, VARIABLE);
-  expect([inherited.status, inherited.stderr]).toEqual([0, expect.stringContaining(`needs key ${keyId}`)]);
-  expect(run(`backup create ${cluster} --to by-node --backup-key-file data.key`).stderr).not.toContain('needs key');
+  for (const command of ['create', 'follow']) {
+    const refused = run(`backup ${command} ${cluster} --to by-node`, VARIABLE);
+    expect([refused.status, refused.stderr]).toEqual([2, expect.stringContaining('Give --backup-key-file')]);
+  }
+  expect(existsSync(join(base, 'by-node'))).toBe(false);
+  outputOf(run(`backup create ${cluster} --to by-node --backup-key-file data.key`));
+  expect(run(`backup create ${cluster} --to by-node`, VARIABLE)).toMatchObject({ status: 0, stderr: '' });
 
   const folder = join(base, 'keyed', 'set-aside-1');
   mkdirSync(folder);
