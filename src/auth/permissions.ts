@@ -28,6 +28,10 @@ export class KeySet {
     }
   }
 
+  get isEmpty(): boolean {
+    return this.#spans.length === 0;
+  }
+
   has(key: Uint8Array): boolean {
     const span = this.#lastSpanFrom(key);
     return span !== undefined && (span.end === undefined || compareArrays(key, span.end) < 0);

@@ -1,7 +1,9 @@
 /** Filters the regions for `nokv regions`, and finds the key ranges that no known region covers. Pure. */
 
-import { containsKey, gapsBetween, type UserRange } from '../base/key-range.js';
+import { NokvError } from '../base/errors.js';
+import { containsKey, type UserRange } from '../base/key-range.js';
 import type { RegionProblem } from '../client/admin/replica-health.js';
+import { gapsBetweenRegions, hasHiddenBound } from '../rpc/hidden-bounds.js';
 import type { ReportedRegion } from './region-report.js';
 
 /** The filters. One that is undefined matches all regions. */
@@ -27,10 +29,16 @@ const MEASURES: Readonly<Record<RegionMeasure, (region: ReportedRegion) => numbe
   read: ({ traffic }) => traffic.readBytes,
 };
 
+/** @throws NokvError NOKV_DENIED for a filter by key if the bounds are hidden from the user */
 export function chooseRegions(
   regions: readonly ReportedRegion[],
   { id, problems, key, top }: RegionFilter,
 ): readonly ReportedRegion[] {
+  if (key !== undefined && regions.some(hasHiddenBound)) {
+    throw new NokvError('NOKV_DENIED', 'Cannot find the region of a key: the user has no grant of keys', {
+      hint: 'Name the region by its id, or use a user who may read some keys',
+    });
+  }
   const found = regions.filter(
     (region) =>
       (id === undefined || region.id === id) &&
@@ -48,5 +56,5 @@ export function chooseRegions(
  */
 export function gapsIn(regions: readonly ReportedRegion[]): readonly UserRange[] {
   const known = regions.filter(({ members }) => members.length > 0);
-  return known.length === 0 ? [] : gapsBetween(known);
+  return known.length === 0 ? [] : gapsBetweenRegions(known);
 }

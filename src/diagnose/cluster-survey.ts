@@ -1,7 +1,6 @@
 /** Builds the summary of a cluster for `nokv doctor` and `nokv top`, from the node statuses and PD's report. Pure. */
 
 import { groupBy } from '../base/group-by.js';
-import { readableKey } from '../base/text/escaped-text.js';
 import { oneStatement } from '../base/text/one-statement.js';
 import { wallMsOf } from '../base/time/timestamp.js';
 import { answeredNodes, type ObservedRegion, observedRegions, type Statuses } from '../client/admin/cluster-status.js';
@@ -17,7 +16,7 @@ import type { NodeStatus, RegionStatus } from '../rpc/messages/status.js';
 import { pdStoreId } from '../rpc/pd-region.js';
 import { explainRegion, OLD_LOCK_MS } from './explain-region.js';
 import { cutOffVoters, REPLICAS_WANTED } from './explain-replicas.js';
-import { gapsOf } from './key-gaps.js';
+import { boundText, gapsOf } from './key-gaps.js';
 import { missingVotes } from './pd-votes.js';
 import type { ProbeResult } from './probe-cluster.js';
 import { leads } from './readiness.js';
@@ -178,7 +177,7 @@ function regionSurveys(
     if (isLed && oldestLock !== 0 && nowMs - wallMsOf(oldestLock) >= OLD_LOCK_MS) troubles.push('old-lock');
     return {
       id: region.regionId,
-      start: start === undefined ? '' : readableKey(start),
+      start: start === undefined ? '' : boundText(start),
       leader: isLed ? storeId : null,
       bytes,
       reads: traffic.reads,

@@ -1,7 +1,6 @@
 /** Explains the state of one region in sentences, and suggests commands that fix its problems. Pure. */
 
 import { MIB } from '../base/limits.js';
-import { readableKey } from '../base/text/escaped-text.js';
 import { wallMsOf } from '../base/time/timestamp.js';
 import { answeredNodes, observedRegions, type Statuses } from '../client/admin/cluster-status.js';
 import { addressesOf, answeringStores, replicaHealthOf } from '../client/admin/replica-health.js';
@@ -10,6 +9,7 @@ import { OVERLOAD_MAX } from '../raftstore/region/split-key.js';
 import { alarmTexts } from '../rpc/messages/alarm-text.js';
 import type { OperatorState, ReportedOperator } from '../rpc/messages/pd.js';
 import { explainLeader, explainReplicas } from './explain-replicas.js';
+import { boundText } from './key-gaps.js';
 import { type ExplainRequest, type Finding, note, type RegionCase, trouble } from './region-case.js';
 
 export interface Explanation {
@@ -102,7 +102,7 @@ const bytesOf = ({ replicas }: RegionCase['region']): number => Math.max(...repl
 const sizeOf = (bytes: number): string => (bytes < MIB ? 'less than 1 MiB' : `${Math.round(bytes / MIB)} MiB`);
 
 function shown(key: Uint8Array): string {
-  const text = readableKey(key);
+  const text = boundText(key);
   return text.length <= KEY_LENGTH_MAX ? text : `${text.slice(0, KEY_LENGTH_MAX)}...`;
 }
 

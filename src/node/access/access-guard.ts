@@ -10,6 +10,7 @@ import { AuditLog } from '../../auth/audit-log.js';
 import { Authenticator, type Session } from '../../auth/authenticator.js';
 import { CATALOG_KEY, decodeCatalog, NO_CATALOG, NO_USERS, peekCatalog } from '../../auth/catalog-codec.js';
 import type { Permissions } from '../../auth/permissions.js';
+import { hashesOf } from '../../auth/scram.js';
 import { assert } from '../../base/assert.js';
 import type { Env, Log, LogFields, Timer } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
@@ -17,15 +18,18 @@ import { containsKey } from '../../base/key-range.js';
 import { wallMsOf } from '../../base/time/timestamp.js';
 import type { ReachedCluster } from '../../client/reach-cluster.js';
 import { FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
+import { viewWithoutKeys } from '../../pd/dashboard/hidden-keys.js';
 import type { OpenedStore } from '../../raftstore/lifecycle/open-store.js';
 import type { Peer } from '../../raftstore/peer.js';
 import { WAITS_TO_BE_ADDED } from '../../raftstore/region/bootstrap-agreement.js';
 import { latestTimestampOf, SKEW_MS_MAX } from '../../raftstore/request-checks.js';
 import { EXPIRED, found, refused, refusedFor, type Reply } from '../../raftstore/responses.js';
+import { hiddenRange } from '../../rpc/hidden-bounds.js';
 import type { AccessCall } from '../../rpc/messages/access.js';
 import { labelOf, type Request, type Result, type RpcResponse } from '../../rpc/messages/calls.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4, type Remote } from '../../rpc/messages/cluster-record.js';
 import { encryptionRuleOf } from '../../rpc/messages/key-rule.js';
+import type { NodeStatus, RegionStatus } from '../../rpc/messages/status.js';
 import type { RpcServerOptions } from '../../rpc/net/server.js';
 import type { AccessControl, StoreService } from '../../rpc/services.js';
 import { isAdminAction, type Need, needOf } from './call-rules.js';
@@ -138,8 +142,27 @@ export class AccessGuard implements AccessControl {
       const resolving = this.#locks?.resolveFor(failure, request.leftMs);
       return resolving?.then((hidden) => ({ ...response, failure: hidden }));
     }
+    if (call.kind === 'view' && result?.kind === 'view' && !permissions.readable.isAll) {
+      return Promise.resolve({ ...response, result: { ...result, json: viewWithoutKeys(call.name, result.json) } });
+    }
     if (result?.kind !== 'status' && result?.kind !== 'survey') return undefined;
-    return Promise.resolve({ ...response, result: this.#restrictedResult(permissions, result) });
+    const shown =
+      result.kind === 'status' && permissions.readable.isEmpty
+        ? { ...result, status: { ...result.status, regions: this.#regionsWithoutKeys(request, result.status) } }
+        : result;
+    return Promise.resolve({ ...response, result: this.#restrictedResult(permissions, shown) });
+  }
+
+  /**
+   * A user without any grant of keys has no request to route, and so gets no bounds. A request for the regions near
+   * some keys gets no regions at all, because their selection would reveal the bounds to a binary search.
+   */
+  #regionsWithoutKeys({ call }: Request, { regions }: NodeStatus): RegionStatus[] {
+    if (call.kind === 'status' && call.near !== undefined) return [];
+    const hashes = hashesOf(this.#env);
+    // Any caller can request the HMAC of a name under the decoy key itself, as the salt of an unknown user.
+    const key = hashes.hmac(hashes.sha256(this.authenticator.catalog.decoyKey), 'bounds');
+    return regions.map((region) => ({ ...region, ...hiddenRange(region, (bound) => hashes.hmac(key, bound)) }));
   }
 
   /**

@@ -8,7 +8,8 @@
  *   /api/load           the last hour of each store, and its moves, elections and alarms
  *   /api/findings       the doctor's findings
  *   /api/MEASURE        traffic by key range and time
- *   /api/page/VIEW      any of these views for the page, without keys unless the caller may read all of them
+ *
+ * The views have no keys unless the caller may read all of them.
  *
  * If the cluster has a secret, the gate in ../access/http-gate.ts guards the page. With TLS, the client certificate is
  * checked before that. Without a secret, an endpoint on a loopback address accepts only local host names. That prevents
@@ -17,15 +18,10 @@
 
 import { nameOfHost } from '../../metrics/http-access.js';
 import type { Site, SiteAnswer, SiteHeaders } from '../../metrics/metrics-server.js';
-import {
-  alarmsWithoutKeys,
-  clusterWithoutKeys,
-  findingsWithoutKeys,
-  trafficWithoutKeys,
-} from '../../pd/dashboard/hidden-keys.js';
+import { viewWithoutKeys } from '../../pd/dashboard/hidden-keys.js';
 import { LOAD_VIEW } from '../../pd/dashboard/load-history.js';
 import { MEASURES } from '../../pd/dashboard/traffic-history.js';
-import { CLUSTER_VIEW } from '../../pd/dashboard/views.js';
+import { CLUSTER_VIEW, MEMBER_ALARMS_VIEW } from '../../pd/dashboard/views.js';
 import { isLoopback } from '../../rpc/net/server.js';
 import type { PageFiles } from './page-files.js';
 
@@ -61,20 +57,9 @@ const HEADERS = {
 };
 
 const API = '/api/';
-/** Programs with only the role `monitor` have always received the bounds of regions from the other routes. */
-const PAGE_API = '/api/page/';
-export const MEMBER_ALARMS_VIEW = 'member-alarms';
 export const OVERVIEWS = ['nodes', 'findings'] as const;
 
-/** The views, each with the function that removes its keys, or null if it has none. */
-const VIEWS = new Map<string, ((view: never) => object) | null>([
-  [CLUSTER_VIEW, clusterWithoutKeys],
-  [MEMBER_ALARMS_VIEW, alarmsWithoutKeys],
-  ['findings', findingsWithoutKeys],
-  ['nodes', null],
-  [LOAD_VIEW, null],
-  ...MEASURES.map((name) => [name, trafficWithoutKeys] as const),
-]);
+const VIEWS = new Set<string>([CLUSTER_VIEW, MEMBER_ALARMS_VIEW, LOAD_VIEW, ...OVERVIEWS, ...MEASURES]);
 
 export class PdSite implements Site {
   readonly #host: PdSiteHost;
@@ -91,20 +76,18 @@ export class PdSite implements Site {
       ['/page.js', [files.script, 'text/javascript']],
       ['/page.css', [files.style, 'text/css']],
     ]).get(path);
-    const prefix = [PAGE_API, API].find((one) => path.startsWith(one));
-    const name = prefix === undefined ? '' : path.slice(prefix.length);
+    const name = path.startsWith(API) ? path.slice(API.length) : '';
     if (file === undefined && !VIEWS.has(name)) return undefined;
     if (isLocalOnly && !isLoopback(nameOfHost(headers.host))) {
       return answerOf(403, 'Only for names of this machine, such as localhost, or with a secret\n');
     }
-    const [body = '', type = ''] = file ?? [await this.#view(name, mayReadKeys || prefix === API), 'application/json'];
+    const [body = '', type = ''] = file ?? [await this.#view(name, mayReadKeys), 'application/json'];
     return answerOf(200, body, type);
   }
 
   async #view(name: string, hasKeys: boolean): Promise<string> {
     const json = await this.#host.view(name);
-    const withoutKeys = hasKeys ? undefined : VIEWS.get(name);
-    return withoutKeys ? JSON.stringify(withoutKeys(JSON.parse(json) as never)) : json;
+    return hasKeys ? json : viewWithoutKeys(name, json);
   }
 }
 

@@ -8,6 +8,7 @@ import { createNodeEnv, type LogOptions } from '../../env/node-env.js';
 import { claimThreadPool } from '../../env/pooled-calls.js';
 import type { MetricsServer, PageQuery, StatsSource } from '../../metrics/metrics-server.js';
 import type { AlarmView } from '../../pd/dashboard/view-types.js';
+import { MEMBER_ALARMS_VIEW } from '../../pd/dashboard/views.js';
 import { PdLink } from '../../pd/link/pd-link.js';
 import type { ScheduleOptions } from '../../pd/schedule/snapshot.js';
 import { addressOf } from '../../rpc/address.js';
@@ -23,7 +24,7 @@ import { type MonitorOptions, NodeMonitor } from '../store/node-monitor.js';
 import { DEFAULT_TIMES } from '../store/node.js';
 import { type PdMember, startPdMember } from './member.js';
 import { pageFiles } from './page-files.js';
-import { MEMBER_ALARMS_VIEW, type OVERVIEWS, PdSite } from './pd-site.js';
+import { type OVERVIEWS, PdSite } from './pd-site.js';
 
 export interface ServePdOptions extends AccessFiles, MonitorOptions, LogOptions, IntegrityOptions {
   readonly clusterId: string;

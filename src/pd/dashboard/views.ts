@@ -19,6 +19,8 @@ import type { AlarmView, ClusterView, RegionView, TrafficView } from './view-typ
 
 /** The name of the view of stores and regions. The other views are named after the traffic measures. */
 export const CLUSTER_VIEW = 'cluster';
+/** The name of the view of the alarms of PD's members, which the member that serves the page collects. */
+export const MEMBER_ALARMS_VIEW = 'member-alarms';
 
 /** With six levels per doubling, one byte covers rates up to 2^42. */
 const LEVELS_PER_DOUBLING = 6;

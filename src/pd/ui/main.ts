@@ -33,7 +33,7 @@ const alarms: Record<'stores' | 'members', readonly AlarmView[]> = { stores: [],
 /** Fetches a view. @throws (rejects) if PD does not respond */
 async function ask(name: string): Promise<unknown> {
   // `fetch` refuses a URL that contains a password. The browser sends the stored credentials by itself.
-  const response = await fetch(new URL(`api/page/${name}`, location.origin + location.pathname));
+  const response = await fetch(new URL(`api/${name}`, location.origin + location.pathname));
   if (response.ok) return response.json();
   throw new Error((await response.text()).trim());
 }

@@ -244,7 +244,7 @@ describe('an HTTP route', () => {
     '/',
     '/page.js',
     '/page.css',
-    ...['cluster', 'page/cluster', 'member-alarms', ...OVERVIEWS, ...MEASURES].map((name) => `/api/${name}`),
+    ...['cluster', 'member-alarms', ...OVERVIEWS, ...MEASURES].map((name) => `/api/${name}`),
   ];
   const ROUTES = {
     store: { ...OF_NODES, '/tso': ADMINS, '/api/cluster': ADMINS },
@@ -264,7 +264,9 @@ describe('an HTTP route', () => {
     authenticator.awaitCatalog = () => Promise.resolve(!isUnknown);
     const files = { html: '', style: '', script: '' };
     const json = JSON.stringify({ regions: [[1, '', 'session:1']], operators: [] });
-    const site = new PdSite({ files, isLocalOnly: false, view: () => Promise.resolve(json) });
+    const other = (name: string): string => (MEASURES.some((one) => one === name) ? '{"starts":[]}' : '[]');
+    const view = (name: string) => Promise.resolve(name === 'cluster' ? json : other(name));
+    const site = new PdSite({ files, isLocalOnly: false, view });
     const gate = gateOf({ authenticator }, secret, node);
     const stats = () => ({ hot: { read_keys: [{ key: 'session:1', count: 9 }] } });
     const source = { stats, health: () => '', gate, ...(node === 'pd' && { site }) };
@@ -294,9 +296,8 @@ describe('an HTTP route', () => {
   it('gives the page the bounds of regions only for a caller who may read all keys', async () => {
     expect(await (await serve('pd', EMPTY_CATALOG))('/api/cluster', 'session:1')).toEqual(PEERS);
     const passedBy = await serve('pd', world.catalogs[0]!);
-    expect(await passedBy('/api/cluster', 'session:1')).toEqual(EVERYBODY.filter((name) => MONITORS.includes(name)));
-    expect(await passedBy('/api/page/cluster', 'session:1')).toEqual(EVERYBODY.filter((name) => ADMINS.includes(name)));
-    expect(await passedBy('/api/page/cluster', '(hidden)')).toEqual(
+    expect(await passedBy('/api/cluster', 'session:1')).toEqual(EVERYBODY.filter((name) => ADMINS.includes(name)));
+    expect(await passedBy('/api/cluster', '(hidden)')).toEqual(
       EVERYBODY.filter((name) => MONITORS.includes(name) && !ADMINS.includes(name)),
     );
   });

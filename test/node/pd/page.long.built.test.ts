@@ -14,7 +14,8 @@ import { type MetricsServer, startMetricsServer } from '../../../src/metrics/met
 import { gateOf } from '../../../src/node/access/http-gate.js';
 import { type PdMember, startPdMember } from '../../../src/node/pd/member.js';
 import { pageFiles } from '../../../src/node/pd/page-files.js';
-import { MEMBER_ALARMS_VIEW, PdSite } from '../../../src/node/pd/pd-site.js';
+import { PdSite } from '../../../src/node/pd/pd-site.js';
+import { MEMBER_ALARMS_VIEW } from '../../../src/pd/dashboard/views.js';
 import { memberAlarms } from '../../../src/node/pd/serve-pd.js';
 import type { FindingView, NodesView, TrafficView } from '../../../src/pd/dashboard/view-types.js';
 import { PdLink } from '../../../src/pd/link/pd-link.js';
@@ -182,7 +183,7 @@ describe.runIf(has('Chromium', executablePath !== undefined))('the page in a bro
     async (colorScheme) => {
       const httpCredentials = { username: 'me', password: SECRET };
       await using fresh = await (browser as Browser).newPage({ httpCredentials, colorScheme });
-      await fresh.route('**/api/page/writtenBytes', (route) => route.fulfill({ json: FIRST_MINUTE }));
+      await fresh.route('**/api/writtenBytes', (route) => route.fulfill({ json: FIRST_MINUTE }));
       await fresh.goto((http as MetricsServer).url);
       await fresh.locator('#keys li').waitFor();
       const pixels = await pixelsOf(fresh, 'map');

@@ -21,7 +21,7 @@ describe('the cluster page of PD', () => {
     expect(await found('/page.css')).toEqual([200, 'text/css; charset=utf-8', 'a{}']);
     const json = 'application/json; charset=utf-8';
     expect(await found('/api/reads')).toEqual([200, json, '{"name":"reads"}']);
-    for (const path of ['/api/', '/api/nothing', '/api/page/', '/metrics', '/page.html']) {
+    for (const path of ['/api/', '/api/nothing', '/api/page/cluster', '/metrics', '/page.html']) {
       expect(await found(path)).toBe(undefined);
     }
     const { headers } = (await site.answer('/', {})) ?? {};
@@ -54,12 +54,10 @@ describe('the cluster page of PD', () => {
     const jsonOf = (name: string) => Promise.resolve(JSON.stringify(views[name]));
     const site = new PdSite({ files, isLocalOnly: false, view: jsonOf });
     const bodyOf = async (name: string, mayRead: boolean) =>
-      (await site.answer(`/api/page/${name}`, {}, mayRead))?.body ?? '';
+      (await site.answer(`/api/${name}`, {}, mayRead))?.body ?? '';
     for (const name of Object.keys(views)) {
       expect(await bodyOf(name, true)).toBe(await jsonOf(name));
       expect(await bodyOf(name, false)).not.toContain('secret');
-      // The released routes are unchanged.
-      expect((await site.answer(`/api/${name}`, {}, false))?.body).toBe(await jsonOf(name));
     }
     expect(JSON.parse(await bodyOf('cluster', false))).toMatchObject({
       regions: [
