@@ -100,6 +100,50 @@ export const INSTANT: Cases<Case> = {
   'wal dump': DB,
 };
 
+/** These instant commands print new keys or certificates, so their text differs in each run. */
+export const RANDOM_TEXT: readonly string[] = ['cert create-ca', 'key create'];
+
+const SMALL = { args: '-w ../small' };
+
+/**
+ * These reports must have the same text on a terminal and in a pipe. So must those of the instant commands that need no
+ * preparation.
+ */
+export const REPORTS: Cases<Case> = {
+  'backup verify': { args: '--from ../small-backups' },
+  check: SMALL,
+  compact: onCopy('small'),
+  count: SMALL,
+  doctor: SMALL,
+  'index check': SMALL,
+  'index get': { args: 'city Rome --collection users -w ../small' },
+  largest: SMALL,
+  'migrate init': onCopy('small', '--cluster-id c --peer 1'),
+  'migrate plan': SMALL,
+  'migrate report': SMALL,
+  'migrate verify': SMALL,
+  scan: { args: '--keys-only -w ../small' },
+  shell: { args: '-e count -w ../small' },
+  space: SMALL,
+  'sst export': { args: '--out out --name rows -w ../small' },
+  'sst ingest': { args: '../small-tables/*.sst -w new' },
+  'sst inspect': SMALL,
+  'vlog gc': onCopy('small'),
+};
+
+/** The same holds for these reports on $CLUSTER. */
+export const CLUSTER_REPORTS: Cases<Case> = {
+  'cluster health': { args: '' },
+  'cluster info': { args: '' },
+  doctor: { args: '' },
+  'pd operators': { args: '' },
+  regions: { args: '' },
+  'regions explain': { args: '1' },
+  'regions verify': { args: '' },
+  stats: { args: '' },
+  stores: { args: '' },
+};
+
 const bytes = (label: string): RegExp => new RegExp(`${label}: [1-9][\\d.]* [KM]iB`);
 const count = (label: string): RegExp => new RegExp(`${label}: [1-9]`);
 const NEW_DB = { leaves: ['new'], after: ['check -w new'] };

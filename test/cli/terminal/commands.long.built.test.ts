@@ -1,7 +1,7 @@
 /**
  * Runs every command of the manifest on a real pseudo-terminal. A command is either instant on large data, or has work
- * that lasts, during which it must show progress, obey Ctrl-C, and leave the terminal alone. cases.ts says how each
- * command runs.
+ * that lasts, during which it must show progress, obey Ctrl-C, and leave the terminal alone. A report must have the same
+ * text in a pipe. cases.ts says how each command runs.
  */
 
 import { once } from 'node:events';
@@ -29,6 +29,25 @@ const SILENT_PEER = { SLOW_WORLD_PATIENT: '1' };
 const OBSERVED_MS = 800;
 const MODES: readonly Mode[] = ['foreground', 'background', 'sizeless'];
 const SPINNER = /^[⠀-⣿] /;
+/** Durations, times and the free space of the disk change between two runs. */
+const CHANGING =
+  /\b[\d.,]+ (?:[mu]?s|m)\b(?: \d+ s\b)?|\d{4}-\d\d-\d\dT[\d:.]+Z|[\d.]+ [KMGT]iB free|free [\d.]+ [KMGT]iB/g;
+
+/** Returns the text of a session without its line breaks, its directory, and the figures that change between runs. */
+function factsOf(session: Session): string {
+  return session.screen
+    .replaceAll(/\s+/g, ' ')
+    .replaceAll(/run-\w{6}/g, 'DIR')
+    .replaceAll(CHANGING, 'N');
+}
+
+/**
+ * The commands that end by themselves share one mechanism for their progress. At the short depth, they therefore take
+ * turns in the modes other than the foreground.
+ */
+function modesOf(one: cases.LastingCase, index: number): readonly Mode[] {
+  return MODES.filter((_, at) => IS_FULL || one.stops !== undefined || at === 0 || at === index % 3);
+}
 
 const manifest = JSON.parse(readFileSync(join(ROOT, 'oclif.manifest.json'), 'utf8')) as {
   commands: Record<string, { flags: Record<string, unknown> }>;
@@ -159,23 +178,41 @@ describe.runIf(hasLinux('/proc') && hasProgram('script'))('on a terminal', async
     await expectNothingHalfWritten(one, cwd, known);
   }
 
-  describe.concurrent('an instant command reads little of large data:', () => {
+  async function runToEnd(one: cases.Case, mode: Mode, context: TestContext, variables?: Variables): Promise<Session> {
+    const session = (await prepare(one, context)).start(mode, variables);
+    await session.ended();
+    expect(session.status, session.screen).toBe(0);
+    return session;
+  }
+
+  /** Progress is left out, because a pipe gets it as lines that stay. */
+  async function expectSameReport(one: cases.Case, context: TestContext): Promise<void> {
+    const factsIn = async (mode: Mode) => factsOf(await runToEnd(one, mode, context, { NOKV_QUIET: '1' }));
+    const shown = await factsIn('foreground');
+    expect(shown).toMatch(/\w/);
+    expect(await factsIn('piped')).toBe(shown);
+  }
+
+  describe.concurrent('a pipe gets the same report:', () => {
+    for (const one of listOf(cases.REPORTS)) it(one.args, (context) => expectSameReport(one, context));
+  });
+
+  describe.concurrent('an instant command reads little of large data, and prints the same to a pipe:', () => {
     for (const one of listOf(cases.INSTANT)) {
       it(one.args, async (context) => {
-        const session = (await prepare(one, context)).start('foreground');
-        await session.ended();
-        expect(session.status, session.screen).toBe(0);
+        const session = await runToEnd(one, 'foreground', context);
         expect(session.bytesRead).toBeLessThan(LARGE_BYTES / 20);
         expectRestored(session);
+        if ((one.copies ?? one.before) !== undefined || cases.RANDOM_TEXT.includes(one.args)) return;
+        expect(factsOf(await runToEnd(one, 'piped', context))).toBe(factsOf(session));
       });
     }
   });
 
   describe.concurrent('work that lasts:', () => {
-    for (const one of listOf(cases.LASTING)) {
-      for (const mode of MODES)
-      // Two local clusters that start at the same time would choose the same ports.
-      {
+    for (const [i, one] of listOf(cases.LASTING).entries()) {
+      for (const mode of modesOf(one, i)) {
+        // Two local clusters that start at the same time would choose the same ports.
         it(`${one.args}, ${mode}`, { concurrent: !one.args.includes('--home home') }, (context) =>
           check(one, mode, one.stops ? {} : SLOW_DISK, context),
         );
@@ -216,6 +253,13 @@ describe.runIf(hasLinux('/proc') && hasProgram('script'))('on a terminal', async
 
   const cluster = await startSmallCluster();
 
+  describe('a pipe gets the same report on a cluster:', () => {
+    for (const one of listOf(cases.CLUSTER_REPORTS, `--cluster ${cluster.address}`)) {
+      // The cluster may apply an entry between the two runs, but a difference of the texts persists.
+      it(one.args.replace(cluster.address, '$CLUSTER'), { retry: 5 }, (context) => expectSameReport(one, context));
+    }
+  });
+
   describe('work in a cluster:', () => {
     const all = listOf(cases.ON_CLUSTER, `--cluster $CLUSTER`);
 
@@ -231,8 +275,8 @@ describe.runIf(hasLinux('/proc') && hasProgram('script'))('on a terminal', async
     });
 
     describe.concurrent('it answers:', () => {
-      for (const one of all) {
-        for (const mode of MODES) it(`${one.args}, ${mode}`, (context) => check(one, mode, {}, context));
+      for (const [i, one] of all.entries()) {
+        for (const mode of modesOf(one, i)) it(`${one.args}, ${mode}`, (context) => check(one, mode, {}, context));
       }
     });
 

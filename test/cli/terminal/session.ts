@@ -13,8 +13,11 @@ import { cleanEnv, ROOT, RUN_JS, type Variables } from '../../commands/support/s
 
 const COLUMNS = 80;
 
-/** `background` starts the command with &. `sizeless` is a terminal with 0 columns and 0 rows. */
-export type Mode = 'foreground' | 'background' | 'sizeless';
+/**
+ * `background` starts the command with &. `sizeless` is a terminal with 0 columns and 0 rows. `piped` sends both output
+ * streams through `cat`, whose exit status it reports.
+ */
+export type Mode = 'foreground' | 'background' | 'sizeless' | 'piped';
 
 const WAIT = { timeout: 20_000, interval: 20 };
 const START = /started (\d+) (\S+) (\S+)\r\n/;
@@ -27,7 +30,8 @@ const END = /ended (\d+) (\S+)\r\n/;
 function scriptOf(args: string, mode: Mode): string {
   const size = mode === 'sizeless' ? 'cols 0 rows 0' : `cols ${COLUMNS} rows 24`;
   const command = `sh -c 'echo "started $$ $(tty) $MODES"; exec "$NODE" "$RUN_JS" "$@"' nokv ${args}`;
-  const job = mode === 'background' ? `set -m; ${command} & read go; fg >/dev/null` : command;
+  const jobs = { background: `set -m; ${command} & read go; fg >/dev/null`, piped: `${command} 2>&1 | cat` };
+  const job = mode === 'background' || mode === 'piped' ? jobs[mode] : command;
   return `stty ${size}; export MODES=$(stty -g); trap : INT; ${job}; echo "ended $? $(stty -g)"`;
 }
 

@@ -68,6 +68,21 @@ async function writeWorkdirs(base: string): Promise<void> {
   }
 }
 
+/** The reports on this workdir are quick, and have rows, collections, index entries and garbage to show. */
+async function writeSmallWorkdir(path: string): Promise<void> {
+  const db = await open(path);
+  const users = await db.define<string, { city: string }>('users');
+  await users.index('city', { fields: ['city'] });
+  await inBatches(
+    BATCH_ROWS,
+    (key) => ({ type: 'put' as const, key, value: { city: key === keyOf(1) ? 'Rome' : 'Oslo' } }),
+    (batch) => users.batch(batch),
+  );
+  for (let i = 0; i < 3; i++) await db.put('photo', randomBytes(8192));
+  await db.flush();
+  await db.close();
+}
+
 /** An RDB file of version 9 with string keys. A checksum of zero is not checked. */
 function rdbFile(): Buffer {
   const string = (value: string): Buffer =>
@@ -80,6 +95,9 @@ export async function buildStage(base: string): Promise<void> {
   const at = (name: string): string => join(base, name);
   const run = (...args: string[]): void => void outputOf(nokv(args));
   await writeWorkdirs(base);
+  await writeSmallWorkdir(at('small'));
+  run('backup', 'create', '-w', at('small'), '--to', at('small-backups'));
+  run('sst', 'export', '-w', at('small'), '--out', at('small-tables'));
   run('export', '-w', at('db'), '--out', at('checked.jsonl'));
   cpSync(at('checked.jsonl'), at('rows.jsonl'));
   run('sst', 'export', '-w', at('db'), '--out', at('tables'), '--name', 'rows');
