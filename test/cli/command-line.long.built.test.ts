@@ -36,7 +36,7 @@ describe('nokv', () => {
     expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
     expect(JSON.parse(stdout)).toEqual({
       ok: true,
-      schema: 1,
+      schema: 2,
       data: {
         version: pjson.version,
         node: process.version,
@@ -74,7 +74,7 @@ describe('nokv', () => {
         schema: number;
         data: { commands: { command: string; summary: string }[] };
       };
-      expect({ ok, schema }).toEqual({ ok: true, schema: 1 });
+      expect({ ok, schema }).toEqual({ ok: true, schema: 2 });
       const names = data.commands.map(({ command }) => command);
       expect(names).toContain('sst build');
       expect(names).toEqual([...names].sort());

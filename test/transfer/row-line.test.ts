@@ -3,6 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { MIB } from '../../src/base/limits.js';
 import { Prng } from '../../src/base/prng.js';
+import { jsonRowPieces } from '../../src/cli/format/row-json.js';
 import { encodeRow, parseRow, TRAILER } from '../../src/transfer/lines/row-line.js';
 import { seeds } from '../support/depth.js';
 
@@ -85,7 +86,14 @@ describe('parseRow', () => {
     expect(parseRow(line)).toEqual({ key: 'k', value: 'A', expiresAt: 0 });
   });
 
-  it('accepts the lines of scan --json, and uses their base64 fields', () => {
+  it('accepts the lines of scan --json', () => {
+    const row = { key: Buffer.of(0, 255), value: Buffer.from('a'), expiresAt: 1766031554000 };
+    const line = [...jsonRowPieces(row, false)].join('');
+    expect(line).toBe('{"key_base64":"AP8=","value_utf8":"a","value_base64":"YQ==","expires_at":1766031554000}');
+    expect(parseRow(line)).toEqual(row);
+  });
+
+  it('accepts the lines that scan --json of 0.10.0 wrote, and uses their base64 fields', () => {
     const both = '"key":"AP8=","value":"YQ==","value_utf8":"a"';
     const line = `{${both},"key_base64":"AP8=","value_base64":"YQ==","expires_at":1766031554000}`;
     expect(parseRow(line)).toEqual({

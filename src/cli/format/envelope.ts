@@ -3,7 +3,7 @@
 import { parseBoolean } from '../../base/text/boolean-text.js';
 
 /** Increase it when the shape of the envelope or of any `data` changes. */
-export const JSON_SCHEMA = 1;
+export const JSON_SCHEMA = 2;
 
 /** Flags that every command has. They take no value. */
 export const GLOBAL_FLAGS: ReadonlySet<string> = new Set(['--json', '--quiet', '--no-color']);

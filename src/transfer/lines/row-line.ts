@@ -12,9 +12,9 @@
  * only for invalid UTF-8 and for large values whose escaped text would be longer. A canonical line survives import and
  * export byte for byte.
  *
- * The parser accepts any JSON object with these fields. It also accepts the output of `scan --json`, where `key` itself
- * may hold base64. If a `_base64` field is present, it decides, and the other fields for the same name must agree with
- * it.
+ * The parser accepts any JSON object with these fields. It also accepts the output of `scan --json`, whose `key` held
+ * base64 up to release 0.10.0. If a `_base64` field is present, it decides, and the other fields for the same name must
+ * agree with it.
  */
 
 import { isUtf8 } from 'node:buffer';

@@ -56,7 +56,7 @@ describe('BaseCommand', () => {
   it('prints the result in an envelope with --json, and nothing of its own without', async () => {
     expect(await run([])).toEqual({ status: 0, stdout: '', stderr: '' });
     const answer = await run(['--json']);
-    expect(JSON.parse(answer.stdout)).toEqual({ ok: true, schema: 1, data: { answer: 42 } });
+    expect(JSON.parse(answer.stdout)).toEqual({ ok: true, schema: 2, data: { answer: 42 } });
     expect(answer).toMatchObject({ status: 0, stderr: '' });
   });
 
@@ -64,11 +64,11 @@ describe('BaseCommand', () => {
     behavior = () => Promise.resolve({ n: 1n, key: Uint8Array.of(97), map: new Map([['a', 1]]) });
     expect(JSON.parse((await run(['--json'])).stdout)).toEqual({
       ok: true,
-      schema: 1,
+      schema: 2,
       data: { n: '1', key: 'YQ==', key_utf8: 'a', map: { a: 1 } },
     });
     behavior = () => Promise.resolve(undefined);
-    expect(JSON.parse((await run(['--json'])).stdout)).toEqual({ ok: true, schema: 1, data: null });
+    expect(JSON.parse((await run(['--json'])).stdout)).toEqual({ ok: true, schema: 2, data: null });
   });
 
   const codes: NokvErrorCode[] = [
@@ -105,7 +105,7 @@ describe('BaseCommand', () => {
     expect(json.stderr).toBe('');
     expect(JSON.parse(json.stdout)).toEqual({
       ok: false,
-      schema: 1,
+      schema: 2,
       error: { code, message: 'Cannot do it: reason', hint: 'Do that', details: {} },
     });
   });

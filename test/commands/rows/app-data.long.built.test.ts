@@ -32,7 +32,7 @@ describe.each([
     expect(stdout.split('\n')).toEqual([
       '"7"\t"text"',
       '7\t[1]',
-      `{"ok":true,"schema":1,"data":{"key":["ada",7],"value":${PLACED},"expires_at":null}}`,
+      `{"ok":true,"schema":2,"data":{"key":["ada",7],"value":${PLACED},"expires_at":null}}`,
       '7\t[1]',
       '["007",10]\t{"user":"007","n":10}',
       `["ada",7]\t${PLACED}`,

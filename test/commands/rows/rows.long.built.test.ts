@@ -37,7 +37,7 @@ describe('put, get and del', () => {
     expect(read).toEqual({ status: 0, stdout: '000102\n', stderr: '' });
     expect(json(nokv(['get', '00ff', '--key-format=hex', '--json'], env).stdout)).toEqual({
       ok: true,
-      schema: 1,
+      schema: 2,
       data: { key: 'AP8=', value: 'AAEC', expires_at: null },
     });
   });
@@ -173,7 +173,7 @@ describe('put, get and del', () => {
     expect(text.stderr).toMatch(new RegExp(`^Error: .* \\[${code}\\]\n  hint: .*\n$`));
     const asJson = nokv([...args, '--json'], env);
     expect(asJson).toMatchObject({ status, stderr: '' });
-    expect(json(asJson.stdout)).toMatchObject({ ok: false, schema: 1, error: { code } });
+    expect(json(asJson.stdout)).toMatchObject({ ok: false, schema: 2, error: { code } });
   });
 
   it('name the process that holds a locked workdir', async () => {
@@ -209,7 +209,7 @@ describe('del --prefix', () => {
     const { status, stdout } = nokv([...args, '--yes', '--json']);
     expect([status, json(stdout)]).toEqual([
       0,
-      { ok: true, schema: 1, data: { prefix: 'YTo=', prefix_utf8: 'a:', rows: 2 } },
+      { ok: true, schema: 2, data: { prefix: 'YTo=', prefix_utf8: 'a:', rows: 2 } },
     ]);
     expect(left()).toBe('b:1\n');
     expect(nokv(args)).toMatchObject({ status: 0, stderr: 'there are no such rows\n' });
