@@ -19,11 +19,9 @@ import {
   csvText,
   type JsonReport,
   jsonReport,
-  machineTable,
   type ReportContext,
-  summaryTable,
   tableText,
-  terminalTables,
+  shortTables,
 } from './report.js';
 import { type BenchRow, medianRows } from './rows.js';
 
@@ -45,8 +43,6 @@ export interface PlannedReports {
 }
 
 export interface ReportSink {
-  /** A terminal gets a short report, and a pipe gets every column. */
-  readonly isTerminal: boolean;
   log(text: string): void;
   note(text: string): void;
   /** The command ends with its status, and shows its results all the same. */
@@ -98,13 +94,11 @@ function print(
   comparison: Comparison | null,
   sink: ReportSink,
 ): void {
-  const tables = sink.isTerminal ? terminalTables(medians, rows) : [summaryTable(medians, rows), machineTable(medians)];
+  const tables = shortTables(medians, rows);
   if (comparison !== null) tables.push(comparisonTable(comparison));
   sink.log(tables.map((table) => tableText(table)).join('\n\n'));
-  if (sink.isTerminal) {
-    const modes = [...new Set(medians.map(({ mode }) => mode))].join(', ');
-    sink.note(`\nDurability: ${modes}. For all columns, use --csv, --html or --json.`);
-  }
+  const modes = [...new Set(medians.map(({ mode }) => mode))].join(', ');
+  sink.note(`\nDurability: ${modes}. For all columns, use --csv, --html or --json.`);
   for (const name of comparison?.onlyHere ?? []) sink.note(`not in the base: ${name}`);
   for (const name of comparison?.onlyInBase ?? []) sink.note(`only in the base: ${name}`);
 }

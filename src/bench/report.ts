@@ -88,7 +88,7 @@ const PERCENTILES: readonly TableCell<KindRow>[] = [
 ];
 
 /**
- * The first table on a terminal. With the longest engine name it still fits in a line. The rate is that of the whole
+ * The first table of the text report. With the longest engine name it still fits in a line. The rate is that of the whole
  * workload.
  */
 const RATES_TABLE: readonly TableCell<KindRow>[] = [
@@ -107,7 +107,7 @@ const LATENCY_TABLE: readonly TableCell<KindRow>[] = [
   ['MAX', (one) => formatNs(one.maxNs)],
 ];
 
-/** The second table on a terminal: what each workload has cost. */
+/** The second table of the text report: what each workload has cost. */
 const COSTS_TABLE: readonly TableCell[] = [
   ['ENGINE', (row) => row.engine],
   ['WORKLOAD', (row) => row.workload],
@@ -140,9 +140,9 @@ export function summaryTable(medians: readonly BenchRow[], rounds: readonly Benc
 }
 
 /**
- * Returns the short report for a terminal: rates and latencies, costs, and if the run has them, conflicts and rounds.
+ * Returns the tables of the text report: rates and latencies, costs, and if the run has them, conflicts and rounds.
  */
-export function terminalTables(medians: readonly BenchRow[], rounds: readonly BenchRow[]): TextTable[] {
+export function shortTables(medians: readonly BenchRow[], rounds: readonly BenchRow[]): TextTable[] {
   const roundsCell: TableCell = ['ROUNDS (OPS/S)', (row) => roundsText(row, rounds)];
   const more = [
     ...(medians.some(hasTransactions) ? TRANSACTION_TABLE : []),

@@ -7,7 +7,7 @@ import { openRowsToRead } from '../transfer/rows/open-rows.js';
 export default class Collections extends BaseCommand<typeof Collections> {
   static override summary = 'List the collections that have rows or are defined.';
   static override description =
-    'Each line has the name of a collection. A nested collection is printed as "outer > inner". On a terminal, "(defined)" follows ' +
+    'Each line has the name of a collection. A nested collection is printed as "outer > inner". The mark "(defined)" follows ' +
     'the name of a defined collection. With --json, each line is {"collection":["outer","inner"]}, with "defined":true for a defined ' +
     'collection, and the last line is {"end":true,...}. A workdir is opened read-only, so it may be in use.';
   static override examples = [
@@ -26,7 +26,7 @@ export default class Collections extends BaseCommand<typeof Collections> {
       const paths = await listCollections(store, this.flags['column-family'], this.signal);
       const isJson = this.jsonEnabled();
       for (const { path, isDefined } of paths) {
-        const mark = isDefined && process.stdout.isTTY ? '  (defined)' : '';
+        const mark = isDefined ? '  (defined)' : '';
         const printed = isJson
           ? this.jsonLine({ collection: path, ...(isDefined && { defined: true }) })
           : this.output.line(formatPath(path) + mark);

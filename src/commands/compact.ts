@@ -185,7 +185,7 @@ export default class Compact extends BaseCommand<typeof Compact> {
       const summary = summaryOf(start, await this.#stats(db), performance.now() - startMs);
       summary.before.value_log_garbage_bytes = garbage;
       await this.#print(summary);
-      if (process.stdout.isTTY) await this.#explainGarbage(db);
+      if (!this.jsonEnabled()) await this.#explainGarbage(db);
       return summary;
     } finally {
       await db.close();

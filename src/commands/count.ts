@@ -19,7 +19,7 @@ export default class Count extends BaseCommand<typeof Count> {
     'Without a range, the command counts all rows. Without a filter, it reads no values. ' +
     'A workdir is opened read-only, so it may be in use.\n\n' +
     '--where and --contains filter the rows of the range, and --limit then counts the matches. See docs/guides/filters.md.\n\n' +
-    'On a terminal and without --collection, the command names the collections instead of counting their stored keys.';
+    'Without --collection, the command names the collections instead of counting their stored keys.';
   static override examples = [
     '<%= config.bin %> count --workdir ./data',
     '<%= config.bin %> count --prefix user: --workdir ./data',
@@ -45,8 +45,7 @@ export default class Count extends BaseCommand<typeof Count> {
       const view = await openAppView(flags);
       const range = rangeOfFlags(flags, formatFor('key', flags['key-format'], view.isKeyJson));
       const matches = viewFilter(flags);
-      const isForReading = process.stdout.isTTY && !this.jsonEnabled();
-      const hidden = isForReading ? await hideCollections(store, flags, range) : undefined;
+      const hidden = await hideCollections(store, flags, range);
       await this.withProgress({ label: matches ? 'Searching' : 'Counting', format }, async (update) => {
         const onPage = (read: number): Promise<void> => {
           update((rowsSearched += read));
@@ -59,7 +58,7 @@ export default class Count extends BaseCommand<typeof Count> {
           if (matches === undefined) await onPage(page.length);
         }
       });
-      if (isForReading && rows === 0) for (const note of noMatchNotes(flags, rowsSearched)) this.note(note);
+      if (rows === 0) for (const note of noMatchNotes(flags, rowsSearched)) this.note(note);
       if (hidden !== undefined) this.note(hidden.note);
       for (const note of await collectionNotes(store, flags, range, rows + rowsSearched > 0)) this.note(note);
     } finally {

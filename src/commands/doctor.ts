@@ -5,7 +5,7 @@ import { shellWord } from '../base/text/shell-word.js';
 import { formatCountOf } from '../base/text/units.js';
 import { InspectingCommand } from '../cli/command/inspecting-command.js';
 import { Bundle } from '../cli/doctor/bundle.js';
-import { backupLines, diagnosisLines, forPipe } from '../cli/doctor/diagnosis-text.js';
+import { diagnosisLines } from '../cli/doctor/diagnosis-text.js';
 import { expvarFlag, targetFlags } from '../cli/flags/common-flags.js';
 import { toggle } from '../cli/flags/flag-builders.js';
 import { fetchExpvar, fetchHealthProblem } from '../cli/io/expvar.js';
@@ -51,13 +51,7 @@ export default class Doctor extends InspectingCommand<typeof Doctor> {
     const { bundle } = this.flags;
     const diagnosis = await this.keepAlive(bundle === undefined ? this.#diagnose() : this.#diagnoseInto(bundle));
     const mayColor = !this.flags['no-color'] && !process.env['NO_COLOR'];
-    const backups = this.jsonEnabled() ? [] : backupLines(diagnosis, mayColor && this.isTerminal);
-    // Scripts read the piped output, and cron mails whatever is on standard error. Both therefore stay as they were
-    // released.
-    const [printed, leftOut] = this.isTerminal || this.jsonEnabled() ? [diagnosis, []] : forPipe(diagnosis);
-    if (!this.isTerminal && process.stderr.isTTY) for (const line of [...backups, ...leftOut]) this.note(line);
-    const shown = this.isTerminal ? backups : [];
-    const lines = this.jsonEnabled() ? [] : diagnosisLines(printed, mayColor, shown);
+    const lines = this.jsonEnabled() ? [] : diagnosisLines(diagnosis, mayColor);
     for (const line of lines) await this.output.exactLine(line);
     await this.output.flush();
     const error = errorOf(diagnosis);

@@ -38,7 +38,7 @@ export default class Put extends BaseCommand<typeof Put> {
     'The other fields keep their values and types, and the row keeps its expiry time unless you give --ttl. A merge is atomic, and ' +
     'exits with status 3 if the row does not exist. It replaces a nested object as a whole, and names the fields that this drops. ' +
     'With --deep, it merges nested objects too.\n\n' +
-    'On a terminal, the command says when it has created a collection or dropped fields of a row.';
+    'The command says when it has created a collection or dropped fields of a row.';
   static override examples = [
     '<%= config.bin %> put user:42 Ada --workdir ./data --create',
     '<%= config.bin %> put session:7 AAEC --value-format base64 --ttl 10m --workdir ./data',
@@ -138,9 +138,9 @@ export default class Put extends BaseCommand<typeof Put> {
     }
   }
 
-  /** Only a user at a terminal gets the notes, so a script pays for no extra read. */
+  /** The notes cost a read, which --json and --quiet save. */
   async #notes(rows: RowStore, flags: ViewFlags, key: Uint8Array, value: Uint8Array): Promise<string[]> {
-    if (!process.stdout.isTTY || this.jsonEnabled() || this.flags.quiet) return [];
+    if (this.jsonEnabled() || this.flags.quiet) return [];
     const { putNotes } = await import('../transfer/app-data/put-notes.js');
     return putNotes(rows, flags, key, value);
   }

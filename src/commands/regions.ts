@@ -83,21 +83,21 @@ export default class Regions extends CopyingCommand<typeof Regions> {
     });
     if (regions.length === 0 && (id ?? key) !== undefined) throw this.#notFound();
     await this.text(`store ${storeId} of cluster ${clusterId}`);
-    // Piped text and JSON keep the order in which the store lists its replicas.
-    const shown = this.isTerminal ? regions.toSorted(inKeyOrder) : regions;
     await this.table(
       ['REGION', 'START', 'END', 'STATE', 'PEER', 'STORES', 'APPLIED', 'LOG', 'TERM'],
-      shown.map(({ meta, log }) => [
-        meta.regionId,
-        regionBound(meta.start, format),
-        regionBound(meta.end, format),
-        isRemoved(meta) ? 'removed' : meta.state,
-        meta.peerId,
-        listed(meta.stores.values()),
-        `${meta.applied}@${meta.appliedTerm}`,
-        log === undefined ? '-' : `${log.offset + 1} to ${log.offset + log.slots.length}`,
-        log?.hardState.term ?? '-',
-      ]),
+      regions
+        .toSorted(inKeyOrder)
+        .map(({ meta, log }) => [
+          meta.regionId,
+          regionBound(meta.start, format),
+          regionBound(meta.end, format),
+          isRemoved(meta) ? 'removed' : meta.state,
+          meta.peerId,
+          listed(meta.stores.values()),
+          `${meta.applied}@${meta.appliedTerm}`,
+          log === undefined ? '-' : `${log.offset + 1} to ${log.offset + log.slots.length}`,
+          log?.hardState.term ?? '-',
+        ]),
     );
     return { cluster_id: clusterId, store_id: storeId, regions: regions.map(jsonOf) };
   }
@@ -165,15 +165,11 @@ export default class Regions extends CopyingCommand<typeof Regions> {
     await this.#showReplicas(first);
   }
 
-  /**
-   * A terminal has no room for a column of problems, so they follow the table, and the leader is named by its store id.
-   */
+  /** A line has no room for a column of problems, so they follow the table, and the leader is named by its store id. */
   async #showRanges(regions: readonly ReportedRegion[]): Promise<void> {
-    const { isTTY } = process.stdout;
-    const rows = regions.map((region) => rowOf(region, this.flags['key-format'], isTTY));
-    if (!isTTY) return this.table(REGION_COLUMNS, rows);
+    const rows = regions.map((region) => rowOf(region, this.flags['key-format']));
     await this.table(
-      REGION_COLUMNS.slice(0, -1),
+      REGION_COLUMNS,
       rows.map((row) => row.slice(0, -1)),
     );
     const problems = rows.flatMap((row) => (row.at(-1) === '-' ? [] : [[row[0] ?? '', row.at(-1) ?? '']]));
@@ -194,7 +190,7 @@ export default class Regions extends CopyingCommand<typeof Regions> {
 
   async #showReplicas(region: ReportedRegion): Promise<void> {
     const { sparesOf } = await import('../diagnose/region-report.js');
-    const spares = this.isTerminal ? sparesOf(region) : [];
+    const spares = sparesOf(region);
     await this.table(
       ['REGION', 'NODE', 'ROLE', 'TERM', 'APPLIED', 'LOG', 'BEHIND', 'PROBLEM'],
       region.replicas
@@ -228,10 +224,11 @@ function explainEmbedded(error: unknown, workdir: string): unknown {
 
 const REGION_COLUMNS = [
   ...['REGION', 'START', 'END', 'LEADER', 'STORES'],
-  ...['SIZE', 'READS/S', 'WRITES/S', 'BEHIND', 'PROBLEM'],
+  ...['SIZE', 'READS/S', 'WRITES/S', 'BEHIND'],
 ];
 
-function rowOf(region: ReportedRegion, format: KeyFormat, isTerminal: boolean): Row {
+/** Returns the cells of REGION_COLUMNS, followed by the problems of the region. */
+function rowOf(region: ReportedRegion, format: KeyFormat): Row {
   const { id, start, end, leader, members, replicas, bytes, traffic } = region;
   // Ignore replicas on stores that are still waiting to be added to the region.
   const isMember = (store: number): boolean => members.some((one) => one.storeId === store);
@@ -245,10 +242,10 @@ function rowOf(region: ReportedRegion, format: KeyFormat, isTerminal: boolean): 
     id,
     regionBound(start, format),
     regionBound(end, format),
-    (isTerminal ? replicas.find(({ node }) => node === leader)?.store_id : leader) ?? '-',
+    replicas.find(({ node }) => node === leader)?.store_id ?? '-',
     listed(members.map(({ storeId }) => storeId)),
     // A size of 0 is unknown: there is no leader, or its samples have missed the region.
-    isTerminal && bytes === 0 ? '-' : `${isTerminal ? '~' : ''}${formatBytes(bytes)}`,
+    bytes === 0 ? '-' : `~${formatBytes(bytes)}`,
     traffic.reads,
     traffic.writes,
     Math.max(...own.map(({ behind }) => behind)),

@@ -19,7 +19,7 @@ export default class Scan extends ListingCommand<typeof Scan> {
     'Each line has a key, a tab and a value. A row that expires has its expiry time in a third column. With --json, each line is ' +
     'an object that `nokv import` can read, and the last line is {"end":true}. A workdir is opened read-only, so it may be in use.\n\n' +
     '--where and --contains filter the rows of the range, and --limit then counts the matches. See docs/guides/filters.md.\n\n' +
-    'On a terminal and without --collection, the command names the collections instead of printing their stored keys.';
+    'Without --collection or --json, the command names the collections instead of printing their stored keys.';
   static override examples = [
     '<%= config.bin %> scan --prefix user: --limit 10 --workdir ./data',
     '<%= config.bin %> scan --from a --to b --reverse --keys-only --workdir ./data',
@@ -52,8 +52,8 @@ export default class Scan extends ListingCommand<typeof Scan> {
         reverse: flags.reverse,
         keysOnly: flags['keys-only'],
       };
-      const isForReading = process.stdout.isTTY && !this.jsonEnabled();
-      const hidden = isForReading ? await hideCollections(store, flags, range) : undefined;
+      // `nokv import` reads the JSON lines, so a copy that is made with them must not lack the collections.
+      const hidden = this.jsonEnabled() ? undefined : await hideCollections(store, flags, range);
       const pages = searchView(view, store, { ...range, ...hidden?.bound }, search);
       const rows = await this.printRows(pages, {
         ...formats,
@@ -63,7 +63,7 @@ export default class Scan extends ListingCommand<typeof Scan> {
       if (rows === undefined) return;
       if (this.jsonEnabled()) await this.jsonLine({ end: true, rows });
       await this.output.flush();
-      if (isForReading && rows === 0) for (const note of noMatchNotes(flags, this.rowsSearched)) this.note(note);
+      if (rows === 0) for (const note of noMatchNotes(flags, this.rowsSearched)) this.note(note);
       if (hidden !== undefined) this.note(hidden.note);
       const rowsSeen = rows + this.rowsSearched;
       for (const note of await collectionNotes(store, flags, range, rowsSeen > 0)) this.note(note);

@@ -129,7 +129,7 @@ export default class Sim extends BaseCommand<typeof Sim> {
     const { seeds, counts, branches, cpuSeconds, hash, failure, quiet } = report;
     const perMinute = perMinuteOf(cpuSeconds);
     const { operations, unknown, failed, elections, copies, faults } = counts;
-    const ran = process.stdout.isTTY ? formatCountOf(seeds, 'seed') : `${formatCount(seeds)} seeds`;
+    const ran = formatCountOf(seeds, 'seed');
     await this.#text(`${ran}, ${formatCount(counts.simulatedSeconds)} s simulated in ${cpuSeconds} s of CPU`);
     const pace = `${formatCount(perMinute(operations))} per CPU minute`;
     await this.#text(

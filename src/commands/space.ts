@@ -53,16 +53,16 @@ export default class Space extends InspectingCommand<typeof Space> {
     return kept === undefined ? report : { ...report, history_window_ms: kept.windowMs };
   }
 
-  /** A terminal shows only the actions that return space, and says why garbage stays. */
+  /** Shows the actions that return space, and says why garbage stays. */
   async #showActions(report: Report): Promise<void> {
     const { actions, findings, watched_garbage_bytes: watched } = report;
     await this.text('');
-    if (watched !== undefined && this.isTerminal) {
+    if (watched !== undefined) {
       await this.paragraph(watchedGarbageText(watched), 0);
       if (actions.every(({ returns_bytes: bytes }) => bytes === 0)) return;
       await this.text('');
     }
-    const shown = actions.filter(({ returns_bytes: bytes }) => bytes > 0 || !this.isTerminal);
+    const shown = actions.filter(({ returns_bytes: bytes }) => bytes > 0);
     if (shown.length === 0) return this.explainEmpty('There is no space to reclaim.', findings);
     await this.table(
       ['ACTION', right('RETURNS'), ''],

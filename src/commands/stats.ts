@@ -7,7 +7,7 @@ import { fetchExpvar } from '../cli/io/expvar.js';
 import type { ClusterReport } from '../cli/reports/cluster-stats-text.js';
 import { lacksManifest } from '../cli/reports/findings-text.js';
 import { UNCOUNTED_GARBAGE } from '../cli/reports/segment-table.js';
-import { levelTables, statsLines, statsSections } from '../cli/reports/stats-text.js';
+import { statsSections } from '../cli/reports/stats-text.js';
 import { lazyLogin } from '../config/secret-file.js';
 import { lazyClientTls } from '../config/tls-files.js';
 import { readStats } from '../diagnose/inspect/workdir.js';
@@ -16,9 +16,9 @@ import { numberAt, type ShownStats } from '../metrics/stats-fields.js';
 export default class Stats extends InspectingCommand<typeof Stats> {
   static override summary = 'Print the size, levels, logs and activity of a database or a cluster.';
   static override description =
-    'With --workdir, the command reads only the files and takes no lock, so the workdir may be in use or left by a crash. On a ' +
-    'terminal it begins with the rows, size, format and mode, and whether a process has the workdir open. Metrics that only a ' +
-    'running process has are left out there; they are "-" in a pipe, and null in JSON.\n\n' +
+    'With --workdir, the command reads only the files and takes no lock, so the workdir may be in use or left by a crash. ' +
+    'It begins with the rows, size, format and mode, and whether a process has the workdir open. Metrics that only a ' +
+    'running process has are left out, and are null in JSON.\n\n' +
     'With --expvar, it queries a running process. With --cluster, it prints the totals of a cluster and the figures of each store. ' +
     'NOKV_CLUSTER applies only if there is neither a workdir nor a metrics address.';
   static override examples = [
@@ -53,15 +53,13 @@ export default class Stats extends InspectingCommand<typeof Stats> {
 
   async #ofWorkdir(workdir: string): Promise<ShownStats> {
     const { stats, findings } = readStats(workdir);
-    if (this.isTerminal) {
+    if (!this.jsonEnabled()) {
       const { readOverview } = await import('../diagnose/inspect/workdir-overview.js');
       const { overviewLines } = await import('../cli/reports/overview-text.js');
       await this.sections([
         overviewLines(await readOverview(workdir), stats.disk.free_bytes),
         ...(lacksManifest(findings) ? [] : statsSections(stats)),
       ]);
-    } else {
-      await this.sections([...levelTables(stats), statsLines(stats)]);
     }
     await this.#explainGarbage(stats);
     await this.showFindings(findings);
@@ -70,7 +68,7 @@ export default class Stats extends InspectingCommand<typeof Stats> {
 
   async #ofProcess(address: string): Promise<ShownStats> {
     const stats = await fetchExpvar(address, lazyClientTls(this.flags), lazyLogin(this.flags));
-    await this.sections(this.isTerminal ? statsSections(stats) : [...levelTables(stats), statsLines(stats)]);
+    await this.sections(statsSections(stats));
     await this.#explainGarbage(stats);
     return this.#selected(stats);
   }

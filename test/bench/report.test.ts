@@ -10,7 +10,7 @@ import {
   machineTable,
   summaryTable,
   tableText,
-  terminalTables,
+  shortTables,
 } from '../../src/bench/report.js';
 import { median, medianRows } from '../../src/bench/rows.js';
 import { row } from './fixtures.js';
@@ -78,10 +78,10 @@ describe('summaryTable', () => {
   });
 });
 
-describe('terminalTables', () => {
+describe('shortTables', () => {
   it('begins with one table of rates and latencies, and no table is folded at 80 columns', () => {
     const rows = [row({ engine: 'classic-level', opsPerSec: 12_345_678 })];
-    const texts = terminalTables(rows, rows).map((table) => tableText(table));
+    const texts = shortTables(rows, rows).map((table) => tableText(table));
     expect(texts.map((text) => text.split('\n').length)).toEqual([2, 2]);
     expect(texts[0]).toMatch(/^ENGINE +WORKLOAD +OPS\/S +KIND +P50 +P95 +P99 +P99.9\n/);
   });
@@ -97,7 +97,7 @@ describe('terminalTables', () => {
       }),
     );
     const medians = medianRows(rounds);
-    expect(tableText(terminalTables(medians, rounds)[0]!).split('\n').slice(1)).toEqual([
+    expect(tableText(shortTables(medians, rounds)[0]!).split('\n').slice(1)).toEqual([
       'classic-level  A         12,345,678  read    41.0 us  204 us  308 us  1.24 ms',
       'classic-level  A                     update  8.00 ms  204 us  308 us  1.24 ms',
     ]);
@@ -111,7 +111,7 @@ describe('terminalTables', () => {
 
   it('adds conflicts, misses and rounds if the run has them', () => {
     const rounds = [1, 2].map((round) => row({ round, conflicts: 3, retries: 5, misses: 1 }));
-    const names = terminalTables(medianRows(rounds), rounds)[2]?.columns.map(({ name }) => name);
+    const names = shortTables(medianRows(rounds), rounds)[2]?.columns.map(({ name }) => name);
     expect(names?.slice(2)).toEqual(['CONFLICTS', 'RETRIES', 'MISSES', 'ROUNDS (OPS/S)']);
   });
 });

@@ -145,7 +145,7 @@ describe('a workdir that begins with ~', () => {
 describe('nokv config validate', () => {
   async function warningsOf(content: string | object): Promise<string> {
     const { status, stdout, stderr } = await runInProcess(ConfigValidate, ['--config', fileWith(content)]);
-    expect([status, stdout]).toEqual([0, expect.stringContaining('is fine')]);
+    expect([status, stdout.includes('is fine')]).toEqual([0, !stderr.includes('warning:')]);
     return stderr;
   }
   const one = { store_id: 1, addr: '127.0.0.1:1', work_dir: 'no-such-a' };
@@ -155,9 +155,9 @@ describe('nokv config validate', () => {
     expect(await warningsOf({ stores: [one, two] })).toBe('');
   });
 
-  it('does not call a file fine on a terminal after a warning', async () => {
+  it('does not call a file fine after a warning', async () => {
     const shown = async (stores: object[]): Promise<string> =>
-      (await runInProcess(ConfigValidate, ['--config', fileWith({ stores })], true)).stdout;
+      (await runInProcess(ConfigValidate, ['--config', fileWith({ stores })])).stdout;
     expect(await shown([one, two])).toContain('is fine');
     expect(await shown([one, { ...two, work_dir: one.work_dir }])).toMatch(/json\s+has\s+1\s+warning/);
   });

@@ -70,22 +70,12 @@ export abstract class CopyingCommand<T extends typeof Command> extends Inspectin
     return this.whileCopying('Copying', work, leftBehind);
   }
 
-  /**
-   * Prints a table after the command's report. Piped text keeps its released form, so the copies then go to standard
-   * error.
-   */
+  /** Prints a table after the command's report. */
   protected async showCopies(copies: readonly ReportedCopy[]): Promise<void> {
-    if (copies.length === 0 || this.jsonEnabled()) return;
-    if (this.isTerminal) {
-      await this.text('');
-      const rows = copies.map((one) => [one.regionId, one.fromStore, one.toStore, one.text]);
-      await this.table(['REGION', 'FROM', 'TO', 'COPY'], rows);
-      return;
-    }
-    await this.output.flush();
-    for (const { regionId, fromStore, toStore, text } of copies) {
-      this.note(`copy of region ${regionId} from store ${fromStore} to store ${toStore}: ${text}`);
-    }
+    if (copies.length === 0) return;
+    await this.text('');
+    const rows = copies.map((one) => [one.regionId, one.fromStore, one.toStore, one.text]);
+    await this.table(['REGION', 'FROM', 'TO', 'COPY'], rows);
   }
 
   #displayOf(show: (text: string) => void): CopyDisplay {

@@ -3,26 +3,20 @@
  * inspection. A command with findings still prints its result, and then exits with status 6 for a corrupt or missing
  * file, or with status 10 if the only problem is a newer format.
  *
- * A command may lay out its report differently on a terminal. Piped text keeps its released form, because scripts parse
- * it.
+ * A report has one text. A terminal adds only color, wrapping, escapes and progress, so that a pipe gets the same facts.
  */
 
 import type { Command } from '@oclif/core/command';
 import { NokvError } from '../../base/errors.js';
 import type { CorruptionAdvice } from '../../diagnose/inspect/corruption-advice.js';
 import type { Finding } from '../../engine/inspect/findings.js';
-import { fold, foldOnTerminal, LINE_WIDTH } from '../format/fold.js';
+import { foldOnTerminal } from '../format/fold.js';
 import type { KeyFormat } from '../format/key-format.js';
 import { type Column, type Row, type Table, tableLines } from '../format/table.js';
 import { FINDING_INDENT, findingLines, lacksManifest, regionsText } from '../reports/findings-text.js';
 import { BaseCommand } from './base-command.js';
 
 export abstract class InspectingCommand<T extends typeof Command> extends BaseCommand<T> {
-  /** True if the output is text that a person reads on a terminal. */
-  protected get isTerminal(): boolean {
-    return !this.jsonEnabled() && process.stdout.isTTY;
-  }
-
   /**
    * Prints the findings and sets the exit status. Call it after the rest of the report. `hint` replaces the usual hint
    * for a corrupt embedded database.
@@ -33,8 +27,9 @@ export abstract class InspectingCommand<T extends typeof Command> extends BaseCo
     hint?: string,
   ): Promise<void> {
     if (!this.jsonEnabled() && findings.length > 0) {
-      if (!(this.isTerminal && lacksManifest(findings))) await this.output.line('');
-      for (const line of findingLines(findings, keyFormat, this.isTerminal)) await this.paragraph(line, FINDING_INDENT);
+      if (!lacksManifest(findings)) await this.output.line('');
+      for (const line of findingLines(findings, keyFormat, process.stdout.isTTY))
+        await this.paragraph(line, FINDING_INDENT);
     }
     await this.output.flush();
     const advice = await this.#adviceOn(findings);
@@ -51,22 +46,15 @@ export abstract class InspectingCommand<T extends typeof Command> extends BaseCo
     return adviseOnCorruption({ file, workdir }, findings);
   }
 
-  /** Says on a terminal why a listing is empty, unless the findings explain that. */
+  /** Says why a listing is empty, unless the findings explain that. */
   protected async explainEmpty(text: string, findings: readonly Finding[] = []): Promise<void> {
-    if (this.isTerminal && !lacksManifest(findings)) await this.paragraph(text, 0);
+    if (!lacksManifest(findings)) await this.paragraph(text, 0);
   }
 
-  /**
-   * Prints a remark below a report. Beside piped text it goes to standard error, so that scripts see only the report.
-   */
+  /** Prints a remark below a report. */
   protected async remark(text: string): Promise<void> {
-    if (this.isTerminal) {
-      await this.text('');
-      await this.paragraph(text, 0);
-    } else if (!this.jsonEnabled()) {
-      await this.output.flush();
-      this.note(fold(text, LINE_WIDTH, 0).join('\n'));
-    }
+    await this.text('');
+    await this.paragraph(text, 0);
   }
 
   /** Prints a line of text, unless the output is JSON. */

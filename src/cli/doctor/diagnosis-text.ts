@@ -14,25 +14,8 @@ const UNKNOWN_LAG = {
   process: 'not known to this process',
 } as const;
 
-/** Tuning advice for a healthy process. It must not change the text that scripts read and that cron mails. */
-const TERMINAL_ONLY: readonly string[] = ['cache-small'];
-
-/** Returns the diagnosis as piped text shows it, and the lines of the findings that are left out. */
-export function forPipe(diagnosis: Diagnosis): [piped: Diagnosis, leftOut: string[]] {
-  const leftOut = diagnosis.findings.filter(({ id }) => TERMINAL_ONLY.includes(id));
-  const findings = diagnosis.findings.filter((finding) => !leftOut.includes(finding));
-  return [{ ...diagnosis, findings }, leftOut.flatMap((finding) => findingLines(finding, false))];
-}
-
-/**
- * Colors are used only if `mayColor` is true and the terminal supports them. `afterOverview` are lines that precede the
- * findings.
- */
-export function diagnosisLines(
-  diagnosis: Diagnosis,
-  mayColor: boolean,
-  afterOverview: readonly string[] = [],
-): string[] {
+/** Colors are used only if `mayColor` is true and the terminal supports them. */
+export function diagnosisLines(diagnosis: Diagnosis, mayColor: boolean): string[] {
   const { kind, target, overview, findings } = diagnosis;
   const counts = SEVERITIES.flatMap((severity) => {
     const { length } = findings.filter((finding) => finding.severity === severity);
@@ -41,7 +24,7 @@ export function diagnosisLines(
   return [
     ...labelled(kind, target, Infinity),
     ...labelled('', overview),
-    ...afterOverview,
+    ...backupLines(diagnosis, mayColor),
     ...findings.flatMap((finding) => ['', ...findingLines(finding, mayColor)]),
     '',
     [diagnosis.is_healthy ? 'healthy' : 'not healthy', ...counts].join(', '),

@@ -40,10 +40,10 @@ export function builtRow(
 ): string[] {
   const key = (one: Uint8Array): string => formatKey(one, format, isTerminal);
   const keys = `${key(first)} .. ${key(last)}`;
-  return [isTerminal ? nearPath(file) : file, formatBytes(bytes), formatCount(entries), column_family, keys];
+  return [nearPath(file), formatBytes(bytes), formatCount(entries), column_family, keys];
 }
 
-/** Shortens the path of a file below the current directory, so that the table fits a terminal. */
+/** Shortens the path of a file below the current directory, so that the table fits a line. */
 function nearPath(file: string): string {
   const near = relative('', file);
   return near.startsWith('..') ? file : near;

@@ -1,4 +1,4 @@
-/** Formats the state of a manifest: as tables for a terminal, and as `name=value` lines for scripts. */
+/** Formats the state of a manifest as text. */
 
 import { formatBytes, formatCount, formatCountOf } from '../../base/text/units.js';
 import type { LevelSpans } from '../../diagnose/inspect/level-spans.js';
@@ -11,7 +11,7 @@ import { bytes } from './stats-text.js';
 /** The engine's functions that give the name of a file from its number. */
 type FileNames = Readonly<Record<'manifestName' | 'valueLogName' | 'walName', (fileNumber: number) => string>>;
 
-/** Returns the fields, the bars and the tables that a terminal shows. */
+/** Returns the fields, the bars and the tables of the report. */
 export function manifestSections(
   report: ManifestReport,
   spans: LevelSpans | undefined,
@@ -58,35 +58,5 @@ export function manifestSections(
         stateOf(log.is_sealed, log.valid),
       ]),
     },
-  ];
-}
-
-/** Returns the lines for a pipe or a file. Scripts parse them, so their form must not change. */
-export function manifestLines(report: ManifestReport): string[] {
-  const { manifest, log_pointer: pointer } = report;
-  return [
-    `Manifest             : file=${manifest.file_number ?? '-'} bytes=${manifest.bytes} edits=${manifest.edits}`,
-    `Manifest Log Pointer : segment=${pointer.segment ?? '-'} offset=${pointer.offset ?? '-'}`,
-    `Numbers              : next_file=${report.next_file_number} last_seq=${report.last_seq} min_wal=${report.min_wal_number}`,
-    `Closed cleanly       : ${report.is_clean_close ? 'yes' : 'no'}`,
-    `Disk format          : ${report.format ?? '-'}`,
-    ...report.value_log_heads.map(
-      ({ bucket, fid, offset, valid }) =>
-        `ValueLog Head[${bucket}]     : fid=${fid ?? '-'} offset=${offset ?? '-'} valid=${valid}`,
-    ),
-    'Levels:',
-    ...report.levels.map(
-      (level) =>
-        `- L${level.level} files=${level.file_count} size=${formatBytes(level.total_bytes)} ` +
-        `values=${formatBytes(level.value_bytes)} ids=[${level.file_ids.join(' ')}]`,
-    ),
-    'WAL segments:',
-    ...report.wals.map((wal) => `- ${wal.file_number} bytes=${wal.bytes ?? '-'} ${wal.is_sealed ? 'sealed' : 'open'}`),
-    'ValueLog segments:',
-    ...report.value_logs.map(
-      (log) =>
-        `- bucket=${log.bucket} fid=${log.fid ?? '-'} bytes=${log.offset ?? '-'} ` +
-        `valid=${log.valid} ${log.is_sealed ? 'sealed' : 'open'} discard=${formatBytes(log.discard_bytes)}`,
-    ),
   ];
 }

@@ -1,4 +1,4 @@
-/** Formats the overview of a workdir, with which `nokv stats` begins on a terminal. */
+/** Formats the overview of a workdir, with which `nokv stats` begins. */
 
 import { formatBytes, formatCount } from '../../base/text/units.js';
 import type { RowCount, WorkdirOverview } from '../../diagnose/inspect/workdir-overview.js';

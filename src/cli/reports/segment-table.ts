@@ -1,6 +1,4 @@
-/**
- * Formats value-log segments: as one table with a legend for a terminal, and as rows with a reason each for scripts.
- */
+/** Formats value-log segments as one table with a legend. */
 
 import { formatBytes, formatPercent } from '../../base/text/units.js';
 import type { ReportedSegment } from '../../engine/inspect/value-log-report.js';
@@ -13,27 +11,7 @@ const LIVE = '░';
 const BAR_WIDTH_MIN = 5;
 const BAR_WIDTH_MAX = 20;
 
-export const SEGMENT_COLUMNS: readonly Column[] = [
-  right('FID'),
-  right('SIZE'),
-  right('LIVE'),
-  right('GARBAGE'),
-  right('SHARE'),
-  'VERDICT',
-  'REASON',
-];
-
-export function segmentRow(segment: ReportedSegment): (string | number)[] {
-  return [
-    segment.fid,
-    formatBytes(segment.bytes),
-    formatBytes(segment.live_bytes),
-    formatBytes(segment.garbage_bytes),
-    `${Math.round(100 * segment.garbage_ratio)}%`,
-    segment.verdict,
-    segment.reason,
-  ];
-}
+const COLUMNS: readonly Column[] = ['SEGMENT', ...['BUCKET', 'SIZE', 'LIVE', 'GARBAGE', 'SHARE'].map(right), 'VERDICT'];
 
 export const NO_SEGMENTS = 'The value log has no segments. It holds only large values.';
 
@@ -69,15 +47,16 @@ export function segmentSections(
   const rows = segments.map((segment) => [
     valueLogName(segment.fid),
     segment.bucket,
-    ...segmentRow(segment).slice(1, -1),
+    ...[segment.bytes, segment.live_bytes, segment.garbage_bytes].map(formatBytes),
+    `${Math.round(100 * segment.garbage_ratio)}%`,
+    segment.verdict,
   ]);
-  const columns = ['SEGMENT', right('BUCKET'), ...SEGMENT_COLUMNS.slice(1, -1)];
   if (rows.length > 1) rows.push(total);
-  const width = Math.max(BAR_WIDTH_MIN, Math.min(BAR_WIDTH_MAX, spareWidth(columns, rows)));
+  const width = Math.max(BAR_WIDTH_MIN, Math.min(BAR_WIDTH_MAX, spareWidth(COLUMNS, rows)));
   const bars = segments.map((segment) => garbageBar(segment.garbage_ratio, width));
   return [
     {
-      columns: columns.toSpliced(-1, 0, ''),
+      columns: COLUMNS.toSpliced(-1, 0, ''),
       rows: rows.map((row, at) => row.toSpliced(-1, 0, bars[at] ?? '')),
     },
     fieldLines([[GARBAGE, `garbage, beside ${LIVE} live values`], ...verdictMeanings(segments, ratio)]),

@@ -1,7 +1,7 @@
 /**
  * Formats the stats object as text: the LSM levels, then the value log, write-ahead log, writes and background work. A
- * metric that only a running process has prints as `-` in a pipe, and is left out on a terminal. The object may come
- * from another release, so any field may be missing.
+ * metric that the object lacks is left out. Some metrics exist only in a running process, and the object may come from
+ * another release, so any field may be missing.
  */
 
 import { formatBytes, formatCount, formatCountOf, formatDuration, formatPercent } from '../../base/text/units.js';
@@ -54,7 +54,7 @@ const TRAFFIC: readonly LevelMetric[] = [
  * Returns the table of contents per level and, if available, the table of I/O. Each has one row per non-empty level,
  * and a total.
  */
-export function levelTables(stats: ShownStats): Table[] {
+function levelTables(stats: ShownStats): Table[] {
   const levels = listAt(stats, 'lsm.levels');
   const hasTraffic = levels.some((level) => TRAFFIC.some(({ field }) => numberAt(level, field) !== null));
   return [TREE, ...(hasTraffic ? [TRAFFIC] : [])].map((metrics) => levelTable(levels, metrics));
@@ -78,18 +78,13 @@ export function sumOf(levels: readonly ShownStats[], field: string): number | nu
   return known.length === 0 ? null : known.reduce((total, value) => total + value, 0);
 }
 
-/** Returns the lines below the tables, with a dash for each metric that the stats lack. */
-export function statsLines(stats: ShownStats): string[] {
-  return linesOf(metricGroups(stats), stats);
-}
-
-/** Returns the tables and lines for a terminal, with only the metrics that the stats have. */
+/** Returns the tables and lines, with only the metrics that the stats have. */
 export function statsSections(stats: ShownStats): (string[] | Table)[] {
   const hasTables = (sumOf(listAt(stats, 'lsm.levels'), 'tables') ?? 0) > 0;
   const groups = metricGroups(stats)
     .map(({ label, parts }) => ({ label, parts: parts.filter(isKnown) }))
     .filter(({ parts }) => parts.length > 0)
-    .map(reworded);
+    .map(withEmptyLog);
   return [...(hasTables ? levelTables(stats) : []), linesOf(groups, stats)];
 }
 
@@ -100,13 +95,11 @@ interface MetricGroup {
 }
 
 const line = (label: string, ...parts: string[]): MetricGroup => ({ label, parts });
-const isKnown = (part: string): boolean => !part.split(' ').includes(NONE);
+const isKnown = (part: string): boolean => !part.split(/,? /).includes(NONE);
 
-/** Rewords the lines whose piped form would puzzle a reader. */
-function reworded(group: MetricGroup): MetricGroup {
-  const { label, parts } = group;
-  if (label === 'entries') return line(label, ...parts, 'including old versions and deletes');
-  return parts[0] === '0 segments' ? line(label, 'empty') : group;
+/** A log without segments needs no further figures. */
+function withEmptyLog(group: MetricGroup): MetricGroup {
+  return group.parts[0] === '0 segments' ? line(group.label, 'empty') : group;
 }
 
 function linesOf(groups: readonly MetricGroup[], stats: ShownStats): string[] {
@@ -125,7 +118,7 @@ function metricGroups(stats: ShownStats): MetricGroup[] {
   const garbage = at('value_log.garbage_bytes');
   const logBytes = at('value_log.bytes');
   return [
-    line('entries', count(at('entries'))),
+    line('entries', `${count(at('entries'))}, including old versions and deletes`),
     line(
       'value log',
       countOf(at('value_log.segments'), 'segment'),

@@ -248,7 +248,7 @@ export class Shell {
     const search = this.#search(given, signal);
     // One extra row shows whether the default limit has truncated the listing.
     const extra = text === undefined ? 1 : 0;
-    const { pages, note } = await this.#select(given, limit + extra, keysOnly, search);
+    const { pages, note } = await this.#select(given, limit + extra, keysOnly, search, this.#settings.mode === 'json');
     const seen: { isTruncated: boolean } = { isTruncated: false };
     const rows = (async function* () {
       let left = limit;
@@ -304,14 +304,18 @@ export class Shell {
     return matches && { matches, onPage: () => checkInterrupt(signal) };
   }
 
-  /** Returns the rows of a scan or count, and a note if they leave out the collections. */
+  /**
+   * Returns the rows of a scan or count, and a note if they leave out the collections. With `isCopy` they never do,
+   * because `nokv import` may read them.
+   */
   async #select(
     given: ParsedWords,
     limit: number,
     keysOnly: boolean,
     search: RowSearch | undefined,
+    isCopy = false,
   ): Promise<{ pages: ShownPages; note?: string | undefined }> {
-    const [rows, { isTerminal, mode }] = [this.#rows, this.#settings];
+    const rows = this.#rows;
     const query = indexQueryOf(given, limit);
     if (query !== undefined) return { pages: (await rows.indexes()).scan(query, keysOnly, search) };
     const range = {
@@ -320,7 +324,7 @@ export class Shell {
       keysOnly,
       ...(limit < Infinity && { limit }),
     };
-    const hidden = isTerminal && mode !== 'json' ? await rows.hideCollections(range) : undefined;
+    const hidden = isCopy ? undefined : await rows.hideCollections(range);
     return { pages: rows.scan({ ...range, ...hidden?.bound }, search), note: hidden?.note };
   }
 

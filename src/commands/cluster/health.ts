@@ -38,7 +38,7 @@ export default class ClusterHealth extends InspectingCommand<typeof ClusterHealt
     } else {
       const local = Playground.open(home);
       problem = await local.untilHealthy(this.flags.wait);
-      const silent = this.isTerminal ? local.silentNodes : [];
+      const silent = local.silentNodes;
       const shown = silent.length > 1 ? `${silent.join(', ')} do not answer` : problem;
       if (problem !== '') this.failWith(local.unhealthy(shown));
     }

@@ -23,13 +23,11 @@ export default class ConfigStores extends InspectingCommand<typeof ConfigStores>
       }),
     ]);
     const head = ['ID', 'ADDRESS', 'LISTENS', 'WORKDIR', 'IN CONTAINERS', 'LISTENS', 'WORKDIR'];
-    // The two scopes are too wide to stand side by side on a terminal.
-    const parts = process.stdout.isTTY
-      ? [
-          [0, 1, 2, 3],
-          [0, 4, 5, 6],
-        ]
-      : [[...head.keys()]];
+    // The two scopes are too wide to stand side by side.
+    const parts = [
+      [0, 1, 2, 3],
+      [0, 4, 5, 6],
+    ];
     for (const [i, part] of parts.entries()) {
       const pick = <T>(cells: readonly T[]): T[] => cells.filter((_, at) => part.includes(at));
       if (i > 0) await this.text('');

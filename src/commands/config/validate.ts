@@ -34,9 +34,7 @@ export default class ConfigValidate extends InspectingCommand<typeof ConfigValid
       formatCountOf(regions, 'region'),
       ...(pd === 0 ? [] : [formatCountOf(pd, 'process of the control plane', PD_MANY)]),
     ];
-    // Scripts may look for "is fine", so piped output always has it.
-    const verdict =
-      this.isTerminal && warnings > 0 ? `has ${formatCountOf(warnings, 'warning')}; it describes` : 'is fine:';
+    const verdict = warnings > 0 ? `has ${formatCountOf(warnings, 'warning')}; it describes` : 'is fine:';
     await this.text(`${this.flags.config} ${verdict} ${found.join(', ')}`);
     return { file: this.flags.config, stores, regions, pd };
   }

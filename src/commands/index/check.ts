@@ -44,7 +44,7 @@ export default class IndexCheckCommand extends InspectingCommand<typeof IndexChe
       await store.close();
     }
     const rows = collections.flatMap((one) => this.#rowsOf(one));
-    if (rows.length === 0 && this.isTerminal) await this.text('There are no defined collections.');
+    if (rows.length === 0) await this.text('There are no defined collections.');
     else await this.table(COLUMNS, rows);
     await this.output.flush();
     for (const { collection, stray_rows: strays } of collections) {
@@ -66,12 +66,11 @@ export default class IndexCheckCommand extends InspectingCommand<typeof IndexChe
 
   #rowsOf({ collection, rows, indexes }: CheckedCollection): Row[] {
     const name = formatPath(collection);
-    const shown = (count: number): string => (this.isTerminal ? formatCount(count) : `${count}`);
-    if (indexes.length === 0) return [[name, '-', '-', shown(rows), '-', '-', '-']];
+    if (indexes.length === 0) return [[name, '-', '-', formatCount(rows), '-', '-', '-']];
     return indexes.map(({ name: index, state, entries, missing, extra }) => {
       const hasCounts = state === 'ready' || state === 'stale' || missing + extra > 0;
-      const counts = [entries, missing, extra].map((count) => (hasCounts ? shown(count) : '-'));
-      return [name, index, state, shown(rows), ...counts];
+      const counts = [entries, missing, extra].map((count) => (hasCounts ? formatCount(count) : '-'));
+      return [name, index, state, formatCount(rows), ...counts];
     });
   }
 }

@@ -33,8 +33,7 @@ export default class IndexList extends InspectingCommand<typeof IndexList> {
 
   override async run(): Promise<{ collections: ListedCollection[] }> {
     const collections = await this.#list();
-    const progressOf = (done: number | null): string | number =>
-      done === null ? '-' : this.isTerminal ? formatCount(done) : done;
+    const progressOf = (done: number | null): string => (done === null ? '-' : formatCount(done));
     const rows = collections.flatMap(({ collection, indexes }) =>
       indexes.length === 0
         ? [[formatPath(collection), '-', '-', '-', '-', '-']]
@@ -47,7 +46,7 @@ export default class IndexList extends InspectingCommand<typeof IndexList> {
             fieldsText(index),
           ]),
     );
-    if (rows.length === 0 && this.isTerminal) await this.text('There are no defined collections.');
+    if (rows.length === 0) await this.text('There are no defined collections.');
     else await this.table(COLUMNS, rows);
     return { collections };
   }

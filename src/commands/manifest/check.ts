@@ -17,11 +17,9 @@ export default class ManifestCheck extends InspectingCommand<typeof ManifestChec
 
   override async run(): Promise<ReturnType<typeof checkManifest>> {
     const report = checkManifest(this.flags.workdir);
-    const countOf = (count: number, one: string): string =>
-      this.isTerminal ? formatCountOf(count, one) : `${count} ${one}s`;
     await this.text(
-      `${verdictOf(report.is_sound, report.findings)}  ${countOf(report.edits, 'edit')}, ${formatBytes(report.bytes)}, ` +
-        `${countOf(report.files_named, 'file')} named`,
+      `${verdictOf(report.is_sound, report.findings)}  ${formatCountOf(report.edits, 'edit')}, ${formatBytes(report.bytes)}, ` +
+        `${formatCountOf(report.files_named, 'file')} named`,
     );
     await this.showFindings(report.findings);
     return report;

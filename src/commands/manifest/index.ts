@@ -1,7 +1,7 @@
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { workdirFlag } from '../../cli/flags/common-flags.js';
 import { lacksManifest } from '../../cli/reports/findings-text.js';
-import { manifestLines, manifestSections } from '../../cli/reports/manifest-text.js';
+import { manifestSections } from '../../cli/reports/manifest-text.js';
 import { readManifestAndLevels } from '../../diagnose/inspect/level-spans.js';
 import { manifestName, valueLogName, walName } from '../../engine/files/file-names.js';
 
@@ -10,8 +10,8 @@ type Report = ReturnType<typeof readManifestAndLevels>['report'];
 export default class Manifest extends InspectingCommand<typeof Manifest> {
   static override summary = 'Print the state that the manifest records.';
   static override description =
-    'The state is the result of all edits: the disk format, the levels, the write-ahead logs and the value log. On a terminal, ' +
-    'a bar for each level shows which keys its tables cover. The command only reads, so the workdir may be in use.';
+    'The state is the result of all edits: the disk format, the levels, the write-ahead logs and the value log. ' +
+    'A bar for each level shows which keys its tables cover. The command only reads, so the workdir may be in use.';
   static override examples = [
     '<%= config.bin %> manifest --workdir ./data',
     '<%= config.bin %> manifest --workdir ./data --json',
@@ -20,9 +20,7 @@ export default class Manifest extends InspectingCommand<typeof Manifest> {
 
   override async run(): Promise<Report> {
     const { report, spans } = readManifestAndLevels(this.flags.workdir);
-    if (!this.isTerminal) {
-      await this.sections([manifestLines(report)]);
-    } else if (!lacksManifest(report.findings)) {
+    if (!lacksManifest(report.findings)) {
       await this.sections(manifestSections(report, spans, { manifestName, valueLogName, walName }));
     }
     await this.showFindings(report.findings);

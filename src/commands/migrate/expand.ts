@@ -35,7 +35,6 @@ export default class MigrateExpand extends CopyingCommand<typeof MigrateExpand> 
     const { expandTo, parseTarget } = await import('../../migrate/replicas.js');
     const { flags, signal } = this;
     const { cluster, region, wait: waitMs } = flags;
-    const isTerminal = process.stdout.isTTY;
     await this.text(`Cluster  ${cluster}, region ${region}`);
     const targets = flags.store.map(parseTarget);
     const ended: TargetOutcome[] = [];
@@ -48,28 +47,22 @@ export default class MigrateExpand extends CopyingCommand<typeof MigrateExpand> 
       return expandTo({ ...flags, waitMs, signal, onProgress }, targets, (end) => {
         ended.push(end);
         display.show('starting');
-        this.note(outcomeText(end, end.store_id === begunStore, isTerminal));
+        this.note(outcomeText(end, end.store_id === begunStore));
       });
     };
     const results = await this.whileCopying('Copying', work, () => {
       const left = targets.slice(ended.length).map(({ storeId }) => storeId);
       return leftBehind(region, ended, left, begunStore);
     });
-    for (const [i, step] of isTerminal ? [] : results.entries()) {
-      await this.text(
-        `Step[${i}]  store=${step.store_id} peer=${step.peer_id} hosted=${step.target_hosted} applied=${step.target_applied_index}`,
-      );
-    }
     return { leader_addr: cluster, region_id: region, results };
   }
 }
 
 /** `isBegun` says that the leader has accepted the store, and so keeps copying although the wait has failed. */
-function outcomeText(end: TargetOutcome, isBegun: boolean, isTerminal: boolean): string {
-  const store = `store${isTerminal ? ' ' : '='}${end.store_id}`;
+function outcomeText(end: TargetOutcome, isBegun: boolean): string {
+  const store = `store ${end.store_id}`;
   if ('failure' in end) return `${store} has no ${isBegun ? 'complete copy yet' : 'copy'}`;
-  if (isTerminal) return `${store} ${end.target_hosted ? 'has' : 'is receiving'} its replica`;
-  return `${store} peer=${end.peer_id} hosted=${end.target_hosted} applied=${end.target_applied_index}`;
+  return `${store} ${end.target_hosted ? 'has' : 'is receiving'} its replica`;
 }
 
 /** Describes the state after an interruption. `left` are the stores without an outcome, in order. */

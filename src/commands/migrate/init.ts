@@ -81,10 +81,8 @@ export default class MigrateInit extends BaseCommand<typeof MigrateInit> {
     this.log(`Region   ${regionId}`);
     this.log(`Peer     ${peerId}`);
     const { steps } = nextSteps(workdir, begun);
-    if (process.stdout.isTTY) {
-      for (const step of steps) this.log(`Next     ${step}`);
-      this.log(`Or       nokv migrate run --workdir ${shellWord(workdir)} --pd 1 --detach`);
-    }
+    for (const step of steps) this.log(`Next     ${step}`);
+    this.log(`Or       nokv migrate run --workdir ${shellWord(workdir)} --pd 1 --detach`);
     return {
       workdir,
       mode,

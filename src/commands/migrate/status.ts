@@ -42,14 +42,11 @@ function statusLines(status: MigrationStatus): string[] {
     ['Remote', status.runtime_error],
   ];
   if (runtime !== null) {
-    const { addr, known, hosted, leader, membership } = runtime;
+    const { addr, hosted, leader, membership } = runtime;
     const members = membership.map((one) => `store ${one.store_id} (${one.role})`);
     const role = leader ? 'leads the region' : hosted ? 'has a replica' : 'has no replica';
     lines.push(
-      [
-        'Runtime',
-        process.stdout.isTTY ? `${addr} ${role}` : `${addr} known=${known} hosted=${hosted} leader=${leader}`,
-      ],
+      ['Runtime', `${addr} ${role}`],
       ['Leader', `store ${runtime.leader_store_id}`],
       ['Peers', members.join(', ')],
       ['Applied', `index=${runtime.applied_index}`],

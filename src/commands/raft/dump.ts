@@ -25,8 +25,8 @@ export default class RaftDump extends InspectingCommand<typeof RaftDump> {
     const { dumpRaftLog } = await import('../../diagnose/inspect/raft-dump.js');
     const { workdir, limit } = this.flags;
     const all = await dumpRaftLog(workdir);
-    if (all.length === 0) {
-      await this.explainEmpty(`There is no Raft record in ${workdir}. Only a cluster node has a Raft log.`);
+    if (all.length === 0 && !this.jsonEnabled()) {
+      this.note(`There is no Raft record in ${workdir}. Only a cluster node has a Raft log.`);
     }
     const records = all.slice(0, limit);
     for (const record of records) {

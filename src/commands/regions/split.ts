@@ -21,11 +21,7 @@ export default class RegionsSplit extends InspectingCommand<typeof RegionsSplit>
     const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
     const key = parseKey(this.args.key, this.flags['key-format']);
     const { region, newRegion } = await ClusterAdmin.fromFlags(this.flags).split(key);
-    await this.text(
-      process.stdout.isTTY
-        ? `split region ${region}; the new region ${newRegion} begins at ${this.args.key}`
-        : `region ${newRegion} begins there, region ${region} ends`,
-    );
+    await this.text(`split region ${region}; the new region ${newRegion} begins at ${this.args.key}`);
     return { region, new_region: newRegion };
   }
 }

@@ -15,15 +15,16 @@ export default class RoleList extends InspectingCommand<typeof RoleList> {
   override async run(): Promise<{ revision: number; roles: readonly object[] }> {
     const { usersAt } = await import('../../node/access/users-at.js');
     const catalog = await usersAt(this.flags).catalog();
-    const isTerminal = process.stdout.isTTY && !this.jsonEnabled();
+    const isText = !this.jsonEnabled();
     const format = this.flags['key-format'];
-    const shown = isTerminal && format === 'auto' ? namedGrants : (grants: readonly NamedGrant[]) => grants;
+    const shown = isText && format === 'auto' ? namedGrants : (grants: readonly NamedGrant[]) => grants;
     const roles = catalog.roles
       .map(({ name, grants }) => ({
         name,
         grants: shown(grants).map(({ prefix, isWritable, name: collection }) => ({
           access: isWritable ? 'read-write' : 'read',
-          prefix: prefix.length === 0 ? null : (collection ?? formatKey(prefix, format, isTerminal)),
+          prefix:
+            prefix.length === 0 ? null : (collection ?? formatKey(prefix, format, isText && process.stdout.isTTY)),
         })),
       }))
       .sort((a, b) => (a.name < b.name ? -1 : 1));
@@ -32,7 +33,7 @@ export default class RoleList extends InspectingCommand<typeof RoleList> {
         ? [[name, '-', '-']]
         : grants.map(({ access, prefix }) => [name, access, prefix ?? '(all keys)']),
     );
-    if (rows.length === 0 && isTerminal) {
+    if (rows.length === 0) {
       await this.text('There are only the built-in roles. Add one with "nokv role add".');
     } else {
       await this.table(['ROLE', 'ACCESS', 'PREFIX'], rows);

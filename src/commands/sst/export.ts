@@ -97,7 +97,7 @@ export default class SstExport extends BaseCommand<typeof SstExport> {
   async #print({ tables, entries, bytes }: ExportSummary): Promise<void> {
     const format = this.flags['key-format'];
     const rows = tables.map((table) => builtRow(table, format, process.stdout.isTTY));
-    if (rows.length > 0 || !process.stdout.isTTY) {
+    if (rows.length > 0) {
       for await (const line of tableLines(BUILT_COLUMNS, rows)) this.log(line);
     }
     this.note(`${formatCountOf(entries, 'entry', 'entries')}, ${formatBytes(bytes)}`);

@@ -32,7 +32,7 @@ export default class SstInspect extends InspectingCommand<typeof SstInspect> {
     });
     if (file !== undefined) {
       for (const table of report.tables) await this.#describe(table);
-    } else if (this.isTerminal && report.tables.length === 0) {
+    } else if (report.tables.length === 0) {
       await this.explainEmpty('The workdir has no readable SST files.', report.findings);
     } else {
       await this.#list(report.tables);

@@ -22,7 +22,7 @@ export default class UserList extends InspectingCommand<typeof UserList> {
         return { name, passwords: passwords.length, roles, is_off: isDisabled(user) };
       })
       .sort((a, b) => (a.name < b.name ? -1 : 1));
-    if (users.length === 0 && process.stdout.isTTY) {
+    if (users.length === 0) {
       await this.text('There are no users. Add one with "nokv user add".');
       return { revision: catalog.revision, users };
     }

@@ -2,14 +2,7 @@ import { formatBytes } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { optionsFlag, ratioFlag, workdirFlag } from '../../cli/flags/common-flags.js';
 import { toggle } from '../../cli/flags/flag-builders.js';
-import { right } from '../../cli/format/table.js';
-import {
-  NO_SEGMENTS,
-  SEGMENT_COLUMNS,
-  segmentRow,
-  segmentSections,
-  watchedGarbageText,
-} from '../../cli/reports/segment-table.js';
+import { NO_SEGMENTS, segmentSections, watchedGarbageText } from '../../cli/reports/segment-table.js';
 import { collectValueLog, planCollection, readValueLog } from '../../diagnose/inspect/workdir.js';
 import { valueLogName } from '../../engine/files/file-names.js';
 
@@ -42,21 +35,16 @@ export default class VlogGc extends InspectingCommand<typeof VlogGc> {
     const result = isDryRun
       ? planCollection(workdir, ratio)
       : await collectValueLog(workdir, ratio, options, this.signal);
-    if (this.isTerminal && result.segments.length === 0) await this.explainEmpty(NO_SEGMENTS, result.findings);
-    else await this.#print(result);
+    if (result.segments.length === 0) await this.explainEmpty(NO_SEGMENTS, result.findings);
+    else if (!this.jsonEnabled()) await this.#print(result);
     await this.showFindings(result.findings);
     return result;
   }
 
   async #print(result: Collection): Promise<void> {
-    const { segments, bytes_before: before, bytes_after: after } = result;
-    const outcomes = this.isTerminal ? this.#outcomes(result) : [];
-    if (this.isTerminal) {
-      await this.sections(segmentSections(outcomes, result.ratio, valueLogName));
-    } else {
-      const rows = segments.map((segment) => [segment.bucket, ...segmentRow(segment)]);
-      await this.table([right('BUCKET'), ...SEGMENT_COLUMNS], rows);
-    }
+    const { bytes_before: before, bytes_after: after } = result;
+    const outcomes = this.#outcomes(result);
+    await this.sections(segmentSections(outcomes, result.ratio, valueLogName));
     await this.text('');
     await this.text(
       `${result.is_dry_run ? 'would return' : 'returned'} ${formatBytes(Math.max(0, before - after))}: ` +
@@ -66,7 +54,7 @@ export default class VlogGc extends InspectingCommand<typeof VlogGc> {
       .filter(({ verdict }) => verdict === 'watched')
       .reduce((sum, { garbage_bytes: bytes }) => sum + bytes, 0);
     if (watched > 0) await this.paragraph(watchedGarbageText(watched), 0);
-    else if (this.isTerminal && after >= before && result.findings.length === 0) await this.paragraph(COMPACT_FIRST, 0);
+    else if (after >= before && result.findings.length === 0) await this.paragraph(COMPACT_FIRST, 0);
   }
 
   /**

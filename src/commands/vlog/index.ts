@@ -1,13 +1,6 @@
-import { formatBytes } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { ratioFlag, workdirFlag } from '../../cli/flags/common-flags.js';
-import {
-  NO_SEGMENTS,
-  SEGMENT_COLUMNS,
-  segmentRow,
-  segmentSections,
-  UNCOUNTED_GARBAGE,
-} from '../../cli/reports/segment-table.js';
+import { NO_SEGMENTS, segmentSections, UNCOUNTED_GARBAGE } from '../../cli/reports/segment-table.js';
 import { readValueLog } from '../../diagnose/inspect/workdir.js';
 import { valueLogName } from '../../engine/files/file-names.js';
 
@@ -16,8 +9,8 @@ type Report = ReturnType<typeof readValueLog>;
 export default class Vlog extends InspectingCommand<typeof Vlog> {
   static override summary = 'List the value-log segments and their garbage.';
   static override description =
-    'For each segment, the command shows the live and garbage bytes, and whether garbage collection would pick it and why. On a ' +
-    'terminal, a bar shows the share of garbage. A value counts as live until a compaction drops its row; `nokv space` counts a ' +
+    'For each segment, the command shows the live and garbage bytes, and whether garbage collection would pick it and why. ' +
+    'A bar shows the share of garbage. A value counts as live until a compaction drops its row; `nokv space` counts a ' +
     'deleted one as garbage at once. The command only reads, so the workdir may be in use.';
   static override examples = [
     '<%= config.bin %> vlog --workdir ./data',
@@ -30,23 +23,10 @@ export default class Vlog extends InspectingCommand<typeof Vlog> {
     const segments = report.buckets.flatMap(({ bucket, segments: own }) =>
       own.map((segment) => ({ bucket, ...segment })),
     );
-    if (!this.isTerminal) await this.#printBuckets(report);
-    else if (segments.length === 0) await this.explainEmpty(NO_SEGMENTS, report.findings);
+    if (segments.length === 0) await this.explainEmpty(NO_SEGMENTS, report.findings);
     else await this.sections(segmentSections(segments, report.ratio, valueLogName));
     if (segments.some(({ live_bytes: live }) => live > 0)) await this.remark(UNCOUNTED_GARBAGE);
     await this.showFindings(report.findings);
     return report;
-  }
-
-  async #printBuckets(report: Report): Promise<void> {
-    if (report.buckets.length === 0) await this.text('no value-log segments');
-    for (const { bucket, active_fid: active, head, segments } of report.buckets) {
-      await this.text(
-        `Bucket ${bucket}   active ${active ?? '-'}   head fid=${head.fid} offset=${head.offset}   ` +
-          formatBytes(segments.reduce((sum, segment) => sum + segment.bytes, 0)),
-      );
-      await this.table(SEGMENT_COLUMNS, segments.map(segmentRow));
-      await this.text('');
-    }
   }
 }

@@ -23,7 +23,7 @@ export default class WalCheck extends InspectingCommand<typeof WalCheck> {
   override async run(): Promise<Report> {
     const { file } = this.args;
     const report = file === undefined ? checkLogs(requireWorkdir(this.flags.workdir)) : checkLogFile(file);
-    if (this.isTerminal && report.segments.length === 0) {
+    if (report.segments.length === 0) {
       await this.explainEmpty('The write-ahead log has no segments.', report.findings);
     } else {
       await this.#list(report);

@@ -49,7 +49,8 @@ export default class WalDump extends InspectingCommand<typeof WalDump> {
       if (!(await this.#print(record))) return;
       records++;
     }
-    if (records === 0 && limit > 0) await this.explainEmpty('The write-ahead log has no records.', dump.findings);
+    const isEmpty = records === 0 && limit > 0 && dump.findings.length === 0;
+    if (isEmpty && !this.jsonEnabled()) this.note('The write-ahead log has no records.');
     await this.showFindings(dump.findings, flags['key-format']);
     if (this.jsonEnabled()) await this.jsonLine({ end: true, records, findings: dump.findings });
   }

@@ -69,24 +69,25 @@ export async function collectionNotes(
   }
 }
 
-/** The end of a listing on a terminal, and the note that names the collections behind it. */
+/** The end of a listing, and the note that names the collections behind it. */
 export interface HiddenCollections {
   readonly bound: { readonly lt: Uint8Array };
   readonly note: string;
 }
 
 /**
- * Keeps the stored keys of collections, which include index entries, out of a scan or count on a terminal. Returns
- * undefined if `range` does not run into any collection, or asks for their keys. `advice` says how to select a
- * collection.
+ * Keeps the stored keys of collections, which include index entries, out of a scan or count. Returns undefined if
+ * `range` does not run into any collection, or if the range or an explicit key encoding of bytes asks for their keys.
+ * `advice` says how to select a collection.
  */
 export async function hideCollections(
   source: ScanSource,
   flags: ViewFlags,
   range: ShownRange,
-  advice = 'Give --collection NAME to read a collection, or pipe the output to include all stored keys',
+  advice = 'Give --collection NAME to read a collection, or --key-encoding bytes --value-encoding bytes for all stored keys',
 ): Promise<HiddenCollections | undefined> {
-  if (!isPlain(flags) || isRedisView(flags) || !isOpenEnded(range)) return undefined;
+  const asksForStoredKeys = flags['key-encoding'] === 'bytes' && flags.record === undefined;
+  if (asksForStoredKeys || !isPlain(flags) || isRedisView(flags) || !isOpenEnded(range)) return undefined;
   const found = await sampleOr<Found | undefined>(undefined, find(source, [], range.columnFamily ?? 'default'));
   if (found === undefined || found.paths.length === 0) return undefined;
   return {

@@ -1,4 +1,4 @@
-/** What the commands on a cluster show on a terminal, and what they keep printing to a pipe. */
+/** What the commands on a cluster show on a terminal and in a pipe. */
 
 import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -18,7 +18,7 @@ async function both(command: Runnable, ...argv: string[]): Promise<{ shown: stri
   return { shown, piped: (await runInProcess(command, argv)).stdout };
 }
 
-it('regions, sst ingest and recover plan lay out their reports for a terminal only', async () => {
+it('regions, sst ingest and recover plan print the same reports to a pipe, without wrapping', async () => {
   vi.stubEnv('NOKV_QUIET', '1');
   const stores = await startThreeStores();
   const directory = temporaryDirectory();
@@ -30,7 +30,7 @@ it('regions, sst ingest and recover plan lay out their reports for a terminal on
   await runInProcess(SstBuild, [rows, '--out', tables]);
   const ingest = await both(SstIngest, cluster, ...readdirSync(tables).map((name) => join(tables, name)));
   expect(ingest.shown).toMatch(/^\S*FILE\S* +\S*SIZE/);
-  expect(ingest.piped).toContain('LEVEL');
+  expect(ingest.piped).toBe(ingest.shown);
 
   const [port = 0] = await freePorts(1);
   const known = [...stores.addresses, `127.0.0.1:${port}`].map((address, i) => ({
@@ -41,7 +41,7 @@ it('regions, sst ingest and recover plan lay out their reports for a terminal on
   const regions = await both(Regions, `--cluster=127.0.0.1:${port}`);
   expect(regions.shown).toContain(`Store 4 at 127.0.0.1:${port} waits for its first replica.`);
   expect(regions.shown).not.toContain('waiting');
-  expect(regions.piped).toContain('Waits to be added');
+  expect(regions.piped).toContain(`Store 4 at 127.0.0.1:${port} waits for its first replica.`);
 
   for (const node of stores.nodes.splice(1)) await node.close();
   const lost = ['--lost-stores=2,3', '--out', join(directory, 'plan.json')];

@@ -39,10 +39,10 @@ it('cluster start gives the advice of a node that refuses to start, and does not
   expect(stderr).not.toContain('cluster start');
 });
 
-it('cluster health names every silent node on a terminal, and the first in a pipe', async () => {
+it('cluster health names every silent node', async () => {
   const shown = await runInProcess(ClusterHealth, ['--home', home], true);
   expect(shown.stderr).toContain('not healthy: node-1, node-2 do not answer');
   const piped = await runInProcess(ClusterHealth, ['--home', home]);
-  expect(piped.stderr).toContain('not healthy: node-1 does not answer');
+  expect(piped.stderr).toContain('not healthy: node-1, node-2 do not answer');
   expect([shown.status, piped.status]).toEqual([4, 4]);
 });

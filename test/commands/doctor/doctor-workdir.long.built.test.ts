@@ -83,7 +83,7 @@ describe('nokv doctor --workdir', () => {
     const after = await run(`nokv doctor -w ${shellWord(path)}`);
     expect((await onTerminal()).stdout).toMatch(/last full backup .* ago\n.*change log .* behind\n/);
     expect(after.stderr).toBe('');
-    expect(after.stdout).toMatch(/checked\n\nhealthy\n$/);
+    expect(after.stdout).toMatch(/checked\nbackup +last full backup .* ago\n.*change log .* behind\n\nhealthy\n$/);
     expect(await backupsOf(workdir(path))).toMatchObject(none);
     await run('nokv backup restore --from target --to restored');
     expect(await backupsOf(join(home, 'restored'))).toMatchObject(none);

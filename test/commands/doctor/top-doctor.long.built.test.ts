@@ -50,14 +50,14 @@ describe('nokv doctor', () => {
       .toMatch(/1 store, 1 region, control plane: up\n\nhealthy\n$/);
   });
 
-  it('notes a small cache in JSON, and leaves the piped text and the status alone', async () => {
+  it('notes a small cache in text and in JSON, and leaves the status alone', async () => {
     const cache = { block: { repeatedMisses: 0 }, rows: { hits: 10_000, misses: 10_000 } };
     const server = await startMetricsServer({ stats: () => ({ cache }) });
     onTestFinished(() => server.close());
     const command = `nokv doctor --expvar ${server.url}`;
-    const { stdout } = await run(command);
+    expect((await run(command)).stdout).not.toContain('cache-small');
     cache.block.repeatedMisses = 6000;
-    expect(await run(command)).toMatchObject({ status: 0, stdout, stderr: '' });
+    expect(await run(command)).toMatchObject({ status: 0, stdout: expect.stringContaining('cache-small'), stderr: '' });
     expect(JSON.parse((await run(`${command} --json`)).stdout)).toMatchObject({
       data: { is_healthy: true, findings: [{ id: 'cache-small', severity: 'note' }] },
     });

@@ -1,4 +1,4 @@
-/** What the commands on a workdir show on a terminal, and what they say about a workdir that they cannot read. */
+/** What the commands on a workdir show, and what they say about a workdir that they cannot read. */
 
 import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -48,7 +48,7 @@ function raiseFormat(name: string, hasChecksum = true): void {
   writeFileSync(join(workdir, name), bytes);
 }
 
-describe('on a terminal', () => {
+describe('the reports', () => {
   it('stats begins with the overview, and has no dashes', async () => {
     useSample();
     expect((await shown(Stats)).replace(/ \(.* free\)/, '')).toMatchInlineSnapshot(`
@@ -71,7 +71,6 @@ describe('on a terminal', () => {
       drops their rows. "nokv space" counts them too.
       "
     `);
-    expect((await piped(Stats)).stdout).toContain('memtables   -, -, - waiting for flush\n');
   });
 
   it('stats names the process that has the workdir open, and marks an estimate', async () => {
@@ -147,27 +146,25 @@ describe('on a terminal', () => {
     const text = await shown(VlogGc);
     expect(text).toMatch(/^\d+\.vlog .* 0 B +0% +░+ +keep$/m);
     expect(text).toContain('"nokv compact"');
-    expect((await piped(VlogGc)).stdout).not.toContain('nokv compact');
+    expect((await piped(VlogGc)).stdout).toContain('nokv compact');
   });
 
-  it('an empty listing says so, and stays empty in a pipe', async () => {
+  it('an empty listing says so, and an empty dump does so on standard error', async () => {
     await (await open(workdir)).close();
-    for (const command of [Vlog, VlogGc, SstInspect, WalDump, RaftDump]) {
-      expect(await shown(command)).toMatch(/^The.* no /);
+    for (const command of [Vlog, VlogGc, SstInspect]) {
+      expect((await piped(command)).stdout).toMatch(/^The.* no /);
     }
     expect(await shown(Space)).toContain('There is no space to reclaim.');
-    for (const command of [WalDump, RaftDump]) expect((await piped(command)).stdout).toBe('');
+    vi.stubEnv('NOKV_QUIET', '0');
+    for (const command of [WalDump, RaftDump]) {
+      expect(await piped(command)).toMatchObject({ stdout: '', stderr: expect.stringMatching(/^The.* no /) });
+    }
   });
 
-  it('a unit stays with its number', async () => {
-    const wrapped = async (text: string, isTerminal: boolean): Promise<string> => {
-      const run = (): Promise<void> => Promise.resolve(console.log(fold(text, 9).join('|')));
-      return (await runInProcess({ run }, [], isTerminal)).stdout.trim();
-    };
-    expect(await wrapped('below 50 %', true)).toBe('below|50 %');
-    expect(await wrapped('about 1.5 MiB in all 12 ms', true)).toBe('about|1.5 MiB|in all|12 ms');
-    expect(await wrapped('about 15 segments', true)).toBe('about 15|segments');
-    expect(await wrapped('below 50 %', false)).toBe('below 50|%');
+  it('a unit stays with its number', () => {
+    expect(fold('below 50 %', 9)).toEqual(['below', '50 %']);
+    expect(fold('about 1.5 MiB in all 12 ms', 9)).toEqual(['about', '1.5 MiB', 'in all', '12 ms']);
+    expect(fold('about 15 segments', 9)).toEqual(['about 15', 'segments']);
   });
 });
 
@@ -193,7 +190,7 @@ it('compact, vlog gc and space say how much garbage the change history keeps', a
     const text = await shown(command);
     expect(text).toMatch(/change history of watchers keeps 1000 KiB of the value log garbage/);
     expect(text).not.toMatch(/no space to reclaim|nokv compact/);
-    expect((await piped(command)).stdout).not.toContain('of watchers keeps');
+    expect((await piped(command)).stdout).toContain('of watchers keeps');
   }
 
   const reopened = await open(workdir, { changeHistoryMs: 0 });

@@ -32,10 +32,9 @@ it('migrate expand leaves a copy running, and regions shows it', async () => {
 
   const limited = new NokvProcess(expand, { NOKV_WAIT: '1s' });
   expect(await limited.ended).toBe(7);
-  expect(limited.stderr).toMatch(/store=2 has no complete copy yet[^]*without --wait/);
+  expect(limited.stderr).toMatch(/store 2 has no complete copy yet[^]*without --wait/);
   const regions = await run('regions', '--cluster', first);
-  expect(regions.stderr).toMatch(/^copy of region 1 from store 1 to store 2: .* of ~60\.\d MiB/);
-  expect(regions.stdout).not.toContain('~');
+  expect(regions.stdout).toMatch(/^REGION +FROM +TO +COPY\n1 +1 +2 +.* of ~60\.\d MiB/m);
   expect(JSON.parse((await run('regions', '--cluster', first, '--json')).stdout)).toMatchObject({
     data: { snapshots: [{ region: 1, from: 1, to: 2, problem: '' }] },
   });

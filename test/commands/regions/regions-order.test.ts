@@ -11,10 +11,7 @@ vi.mock('../../../src/diagnose/inspect/stored-regions.js', () => ({
   },
 }));
 
-it.each([
-  [true, ['1', '4', '3', '2']],
-  [false, ['1', '2', '3', '4']],
-])('regions --workdir is in key order only on a terminal: %s', async (isTerminal, ids) => {
+it.each([true, false])('regions --workdir is in key order, on a terminal: %s', async (isTerminal) => {
   const { stdout } = await runInProcess(Regions, ['--workdir', 'store'], isTerminal);
-  expect(stdout.match(/^\d+/gm)).toEqual(ids);
+  expect(stdout.match(/^\d+/gm)).toEqual(['1', '4', '3', '2']);
 });

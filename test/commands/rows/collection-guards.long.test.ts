@@ -114,15 +114,15 @@ describe('the grant of a collection', () => {
     expect((await listed()).prefixes).toEqual([Buffer.from('p')]);
   });
 
-  it('is listed by name on a terminal, and as prefixes in a pipe', async () => {
-    const { workdir, run } = await withRole();
+  it('is listed by name, and as prefixes in JSON', async () => {
+    const { run } = await withRole();
     await run(RoleGrant, 'app --collection a');
     await run(RoleGrant, 'app ffff62ff --key-format hex');
-    expect((await runInProcess(RoleList, ['--workdir', workdir], true)).stdout.match(/read .*/g)).toEqual([
+    expect((await run(RoleList, '')).stdout.match(/read .*/g)).toEqual([
       expect.stringMatching(/ \(collection a\)$/),
       expect.stringMatching(/ \(collection b, without nested collections\)$/),
     ]);
-    expect((await run(RoleList, '')).stdout.match(/\\xff\S*/g)).toEqual(
+    expect((await run(RoleList, '--json')).stdout.replaceAll('\\\\', '\\').match(/\\xff[^"]*/g)).toEqual(
       ['a\\xfe', 'a\\xff', 'b\\xff'].map((end) => `\\xff\\xff${end}`),
     );
     expect((await run(RoleRevoke, 'app --collection b')).status).toBe(0);

@@ -303,7 +303,7 @@ it('an import warns of a column that is named like the path of an index', async 
 });
 
 it('reads beside a program that holds the workdir', async () => {
-  const { target, program, raw, run, out } = await shop('a workdir');
+  const { program, raw, run, out } = await shop('a workdir');
   await program(async (db) => {
     await putUsers(await defineUsers(db), 300);
     await db.collection('plain').put('k', 'v');
@@ -332,8 +332,7 @@ it('reads beside a program that holds the workdir', async () => {
     expect(JSON.parse(await out(IndexCheck, '--json'))).toMatchObject({
       data: { collections: [{ collection: ['users'], consistent: true, rows: 300 }] },
     });
-    expect((await raw(Collections, '')).stdout).toBe('plain\nusers\n');
-    expect((await runInProcess(Collections, target, true)).stdout).toBe('plain\nusers  (defined)\n');
+    expect((await raw(Collections, '')).stdout).toBe('plain\nusers  (defined)\n');
     expect((await raw(Collections, '--json')).stdout).toContain(
       '{"collection":["plain"]}\n{"collection":["users"],"defined":true}\n',
     );

@@ -81,8 +81,7 @@ describe.each(SHAPES)('on %s', (shape) => {
       (await inOrders(Scan, '--from 1 --limit 1')).stdout,
     );
     expect((await inOrders(IndexGet, 'city Paris --where cents<0')).status).toBe(3);
-    expect((await inOrders(Scan, '--where ref=1', true)).stderr).toContain('no row matches');
-    expect((await inOrders(Scan, '--where ref=1')).stderr).toBe('');
+    expect((await inOrders(Scan, '--where ref=1')).stderr).toContain('no row matches');
   });
 
   it('the shell filters rows, also through an index and in a transaction', async () => {
@@ -178,17 +177,17 @@ describe.each(SHAPES)('on %s', (shape) => {
     expect(await row()).toEqual({ to: { city: 'Rome' }, ...KEPT });
   });
 
-  it('put names a new collection and dropped fields, but only on a terminal', async () => {
+  it('put names a new collection and dropped fields', async () => {
     const { run, inOrders } = await shop(shape);
     expect((await run(Put, 'a 1 --collection odrers --value-encoding json', true)).stderr).toBe(
       'created the collection odrers\n',
     );
     expect((await run(Put, 'b 1 --collection odrers', true)).stderr).toBe('');
-    expect((await run(Put, 'a 1 --collection other --value-encoding json')).stderr).toBe('');
+    expect((await run(Put, 'a 1 --collection other --value-encoding json --quiet')).stderr).toBe('');
     const row = '{"cents":1,"at":1,"roles":1,"count":1}';
     expect((await inOrders(Put, `2 ${row}`, true)).stderr).toMatch(/^dropped the fields "ref", "city"; --merge/);
     expect((await inOrders(Put, `2 ${row}`, true)).stderr).toBe('');
-    expect(await inOrders(Put, `3 ${row}`)).toEqual({ status: 0, stdout: '', stderr: '' });
+    expect((await inOrders(Put, `3 ${row}`)).stderr).toMatch(/^dropped the fields/);
   });
 
   it('index drop needs confirmation, and keeps the rows and the other indexes', async () => {

@@ -84,7 +84,7 @@ const answer = (status: number, text: string) => ({
 const SILENT = { status: 0, stderr: '' };
 
 describe.each<Shape>(['a workdir', 'a workdir with a member', 'a cluster'])('on %s', (shape) => {
-  it('the shell switches collections and reads indexes, and a terminal hides the stored keys', async () => {
+  it('the shell switches collections and reads indexes, and scan and count leave out the stored keys', async () => {
     const { run, onTerminal, out } = await tracker(shape);
     const session = [
       ['use users'],
@@ -111,16 +111,17 @@ describe.each<Shape>(['a workdir', 'a workdir with a member', 'a cluster'])('on 
       '1\n',
     );
     const named = answer(0, 'leaves out the collections plain, tickets, users. ');
-    expect(await onTerminal(Scan, '--reverse --limit 1')).toEqual({ ...named, stdout: 'top\tv\n' });
-    expect(await onTerminal(Count, '')).toEqual({ ...named, stdout: '1\n' });
-    expect(await onTerminal(Shell, '-e scan -e count')).toEqual({
-      ...named,
-      stdout: 'top\tv\n1\n',
-    });
+    for (const runOn of [onTerminal, run]) {
+      expect(await runOn(Scan, '--reverse --limit 1')).toEqual({ ...named, stdout: 'top\tv\n' });
+      expect(await runOn(Count, '')).toEqual({ ...named, stdout: '1\n' });
+      expect(await runOn(Count, '--json')).toEqual({ ...named, stdout: expect.stringMatching(/"rows": ?1\b/) });
+      expect(await runOn(Shell, '-e scan -e count')).toEqual({ ...named, stdout: 'top\tv\n1\n' });
+    }
     // There are 44 rows, 7 entries and 2 definitions.
-    expect(await run(Count, '')).toEqual({ ...SILENT, stdout: '53\n' });
-    expect(await out(Shell, '-e count')).toBe('53\n');
-    expect((await onTerminal(Count, '--json')).stdout).toMatch(/"rows": ?53/);
+    const stored = '--key-encoding bytes --value-encoding bytes';
+    expect(await run(Count, stored)).toEqual({ ...SILENT, stdout: '53\n' });
+    expect(await out(Shell, `-e count ${stored}`)).toBe('53\n');
+    expect(await out(Scan, '--json')).toContain('{"end":true,"rows":53}');
     expect((await onTerminal(Count, '--prefix ffff --key-format hex')).stdout).toBe('52\n');
   });
 

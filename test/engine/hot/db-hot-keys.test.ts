@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { BusyError } from '../../../src/base/errors.js';
-import { statsLines } from '../../../src/cli/reports/stats-text.js';
+import { statsSections } from '../../../src/cli/reports/stats-text.js';
 import type { Db } from '../../../src/engine/db.js';
 import { prometheusText } from '../../../src/metrics/prometheus.js';
 import { SYSTEM_FAMILY } from '../../../src/requests/families.js';
@@ -94,7 +94,7 @@ describe('Db.stats().hot', () => {
     await refusalOf(db.put('k\n"', '3', { columnFamily: 'write' }));
     db.get('plain');
     const stats = db.stats();
-    const lines = statsLines(stats);
+    const lines = statsSections(stats).at(-1) as string[];
     const from = lines.findIndex((line) => line.startsWith('hot writes'));
     expect(lines.slice(from, from + 6)).toEqual([
       'hot writes  2 touched, 1 of 1,024 counters, window 8.0 s, 1 in 1, 1 refused',
