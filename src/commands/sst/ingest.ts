@@ -221,8 +221,8 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
       formatCount(table.entries),
       table.column_family,
     ]);
-    // A cluster reports no file number and no level, so a terminal leaves those two columns out.
-    const isShort = process.stdout.isTTY && this.flags.workdir === undefined;
+    // A cluster reports no file number and no level, so those two columns are left out.
+    const isShort = this.flags.workdir === undefined;
     const shown = <T>(cells: readonly T[]): readonly T[] => (isShort ? cells.toSpliced(1, 2) : cells);
     for await (const line of tableLines(shown(COLUMNS), rows.map(shown))) this.log(line);
     for (const file of left_behind) this.note(`could not be removed: ${file}`);
