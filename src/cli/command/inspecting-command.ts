@@ -10,7 +10,7 @@ import type { Command } from '@oclif/core/command';
 import { NokvError } from '../../base/errors.js';
 import type { CorruptionAdvice } from '../../diagnose/inspect/corruption-advice.js';
 import type { Finding } from '../../engine/inspect/findings.js';
-import { foldOnTerminal } from '../format/fold.js';
+import { fold, foldOnTerminal } from '../format/fold.js';
 import type { KeyFormat } from '../format/key-format.js';
 import { type Column, type Row, type Table, tableLines } from '../format/table.js';
 import { FINDING_INDENT, findingLines, lacksManifest, regionsText } from '../reports/findings-text.js';
@@ -53,8 +53,7 @@ export abstract class InspectingCommand<T extends typeof Command> extends BaseCo
 
   /** Prints a remark below a report. */
   protected async remark(text: string): Promise<void> {
-    await this.text('');
-    await this.paragraph(text, 0);
+    for (const line of ['', ...fold(text)]) await this.text(line);
   }
 
   /** Prints a line of text, unless the output is JSON. */

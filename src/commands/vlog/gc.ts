@@ -53,8 +53,8 @@ export default class VlogGc extends InspectingCommand<typeof VlogGc> {
     const watched = outcomes
       .filter(({ verdict }) => verdict === 'watched')
       .reduce((sum, { garbage_bytes: bytes }) => sum + bytes, 0);
-    if (watched > 0) await this.paragraph(watchedGarbageText(watched), 0);
-    else if (after >= before && result.findings.length === 0) await this.paragraph(COMPACT_FIRST, 0);
+    if (watched > 0) await this.remark(watchedGarbageText(watched));
+    else if (after >= before && result.findings.length === 0) await this.remark(COMPACT_FIRST);
   }
 
   /**
