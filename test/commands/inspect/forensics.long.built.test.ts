@@ -49,6 +49,7 @@ function run({ command, args, input }: DataCase): string {
   const shown = `${stdout}${stderr}${status === 0 ? '' : `exit ${String(status)}\n`}`
     .replaceAll(workdir, 'DIR')
     .replace(/free [\d.]+ \w+/, 'free N')
+    .replace(/[\d.]+ \w+ free\)/, 'N free)')
     .replace(/"free_bytes": \d+/, '"free_bytes": 0');
   return shown.replace(/^$/gm, '.').replace(/\.\n?$/, '');
 }
