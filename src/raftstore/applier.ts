@@ -3,7 +3,7 @@
  * a crash. A store has many regions, so it cannot afford a batch or a sync for each entry. The applier therefore writes
  * one engine batch at a time, for all regions together. An entry goes through these states:
  *
- *     add    +--------+  flush   +--------------+  the batch is visible  +---------+
+ *     add    +--------+  flush   +--------------+  it is acknowledged    +---------+
  *   -------->| queued |--------->| in the batch |----------------------->| applied |--> the peer and the
  *            +--------+          +--------------+                        +---------+    Raft core are told
  *              |    ^               |    ^    |
@@ -24,7 +24,8 @@
  *   region/ compute the metadata after splits, merges and configuration changes.
  * - An entry that was proposed for another key range advances the applied index, but changes no rows. Every replica
  *   decides that from the same log, so all replicas agree.
- * - The metadata of a peer in memory changes only after the batch is visible, so reads never run ahead of the engine.
+ * - The metadata of a peer in memory changes only after the batch is acknowledged, so it never runs ahead of the engine.
+ *   The rows can be ahead of it, so a Raft snapshot takes its index from `visibleRegionOf`.
  * - A batch that fails with a transient error is retried unchanged before any other. Skipping a part of it would leave
  *   a silent gap.
  */
@@ -52,6 +53,7 @@ import { applyMergeStep } from './region/merge.js';
 import { encodeRegionMeta, type RegionMeta } from './region/metadata.js';
 import { applySplit } from './region/split.js';
 import { encodeLogRow, LOG_KEY, regionKey } from './region/store-rows.js';
+import { storedRegionOf } from './stored-region.js';
 import { systemPut } from './system-rows.js';
 
 export interface ApplierHost {
@@ -114,7 +116,7 @@ export class Applier {
   readonly #host: ApplierHost;
   #queue: Work[] = [];
   /** The work in the batch that is being written. */
-  #inFlight: readonly Work[] = [];
+  #inFlight: readonly AppliedWork[] = [];
   #isRunning = false;
   #isStopped = false;
   /** The size of the entries that were queued since the last flush. Infinity if one of them may not wait. */
@@ -179,6 +181,16 @@ export class Applier {
   hasWorkFor(peer: Peer): boolean {
     if (this.#preparing.has(peer)) return true;
     return [...this.#inFlight, ...this.#queue].some((work) => work.peer === peer);
+  }
+
+  /**
+   * Returns the metadata that belongs to the rows that are visible now. It is ahead of `peer.region` while the engine
+   * has made a batch visible, but delays its acknowledgement for a sync or a slowdown.
+   * @throws the errors of `storedRegionOf`
+   */
+  visibleRegionOf(peer: Peer): RegionMeta {
+    const isWritten = this.#inFlight.some((work) => work.peer === peer || [...work.sources.values()].includes(peer));
+    return isWritten ? storedRegionOf(this.#host.db, peer.regionId) : peer.region;
   }
 
   /** Starts to apply the queued entries, unless all of them may wait. */

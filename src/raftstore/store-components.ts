@@ -4,8 +4,6 @@
  */
 
 import type { Env } from '../base/env.js';
-import { CorruptionError } from '../base/errors.js';
-import { FAMILY_SYSTEM } from '../engine/key.js';
 import { type ClusterDb, INCOMING_DIRECTORY } from '../engine/region/cluster-db.js';
 import type { RaftLogStore } from '../raft/log/raft-log-store.js';
 import { hostOf } from '../rpc/address.js';
@@ -37,8 +35,6 @@ import { StoreCompaction } from './lifecycle/store-compaction.js';
 import type { RaftTimes } from './peer.js';
 import { type StoreState, RaftLoop } from './raft-loop.js';
 import { Recovery } from './recovery/recovery.js';
-import { decodeRegionMeta } from './region/metadata.js';
-import { regionKey } from './region/store-rows.js';
 import { Regions } from './regions.js';
 import { LostLogDetector } from './repair/lost-log.js';
 import { Repair } from './repair/repair.js';
@@ -48,6 +44,7 @@ import { SnapshotInstaller } from './snapshot/install.js';
 import { SnapshotReceiver } from './snapshot/receive.js';
 import { SnapshotSender } from './snapshot/send.js';
 import { StoreSizes } from './status/store-sizes.js';
+import { storedRegionOf } from './stored-region.js';
 import { ClockExchange, storedTimeOffset } from './time/clock-exchange.js';
 import { NodeClocks } from './time/node-clocks.js';
 import { StoreTimestamps } from './time/store-timestamps.js';
@@ -155,7 +152,14 @@ export class StoreComponents {
         ? 0
         : Math.min(this.sender.catchUps.truncationLimitOf(peer), this.receiver.indexFor(peer)),
     );
-    this.sender = new SnapshotSender({ env, db, transport, regions, options });
+    this.sender = new SnapshotSender({
+      env,
+      db,
+      transport,
+      regions,
+      options,
+      visibleRegionOf: (peer) => this.applier.visibleRegionOf(peer),
+    });
     this.installer = this.#newInstaller();
     this.receiver = new SnapshotReceiver({
       env,
@@ -246,10 +250,7 @@ export class StoreComponents {
   /** Resumes each replica in the state that its stored metadata records. */
   #loadReplicas(): void {
     for (const regionId of this.regions.store.regions) {
-      const bytes = this.db.reader.get(FAMILY_SYSTEM, regionKey(regionId), 1);
-      const file = `${this.db.db.workdir} (row of region ${regionId})`;
-      if (bytes === undefined) throw new CorruptionError('region metadata is missing', { file, offset: 0 });
-      const region = decodeRegionMeta(bytes, file);
+      const region = storedRegionOf(this.db, regionId);
       this.bootstrap.checkMembers(region);
       if (region.state === 'live') this.regions.startPeer(region);
       else if (region.state === 'gone') this.destroyer.resume(region);

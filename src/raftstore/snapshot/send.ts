@@ -29,6 +29,7 @@ import type { SnapshotChunk, ChunkState, SnapshotPull } from '../../rpc/messages
 import type { SnapshotStatus } from '../../rpc/messages/status.js';
 import type { Transport } from '../../rpc/services.js';
 import type { Peer, RaftTimes } from '../peer.js';
+import type { RegionMeta } from '../region/metadata.js';
 import type { Regions } from '../regions.js';
 import { CatchUps, type Retention } from './catch-up.js';
 import { CHUNK_BYTES, KEEPALIVE_OFFSET, WINDOW_CHUNKS_MAX } from './pull-window.js';
@@ -76,6 +77,8 @@ export interface SnapshotSenderHost {
   readonly env: Pick<Env, 'clock' | 'fs' | 'log' | 'random'>;
   readonly db: ClusterDb;
   readonly transport: Transport;
+  /** See `Applier.visibleRegionOf`. */
+  readonly visibleRegionOf: (peer: Peer) => RegionMeta;
 }
 
 export class SnapshotSender {
@@ -127,9 +130,10 @@ export class SnapshotSender {
       this.#waiting.set(peer, toStore);
       return;
     }
+    const region = this.#regionToSend(peer, toStore);
+    if (region === undefined) return;
     this.#waiting.delete(peer);
     [this.#lastRegionId, this.#yieldTicks] = [peer.regionId, 0];
-    const region = peer.region;
     const ticket = 1 + this.#host.env.random.u32();
     const offer: Offer = {
       ticket,
@@ -153,6 +157,22 @@ export class SnapshotSender {
       region.members,
       encodeTicket({ ticket, region, floor: floor.unrecordedBy(region) }),
     );
+  }
+
+  /**
+   * Returns the metadata of the rows that an export would pin now. Returns undefined while a split, a merge or a
+   * configuration change is being synced, because the leader does not act on those before they are durable.
+   */
+  #regionToSend(peer: Peer, toStore: number): RegionMeta | undefined {
+    try {
+      const region = this.#host.visibleRegionOf(peer);
+      const { confVersion, epochVersion } = peer.region;
+      const isSameEpoch = region.confVersion === confVersion && region.epochVersion === epochVersion;
+      return isSameEpoch && region.state === 'live' ? region : undefined;
+    } catch (error) {
+      this.recordRefusal(peer, toStore, messageOf(error));
+      return undefined;
+    }
   }
 
   /** Records, for the status, why a leader may not send a snapshot to a store now. */

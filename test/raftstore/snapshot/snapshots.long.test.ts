@@ -72,6 +72,28 @@ describe('a replica that lags behind the truncated log', () => {
     await group.until(() => rowsOf(group, behind)[2] === 'reopened');
   });
 
+  it('gets a snapshot whose index matches its rows, while the engine delays an acknowledgement', async () => {
+    const { group, behind } = await followerBehind(1);
+    const leader = leaderOf(group);
+    await group.until(() => rowsOf(group, leader).at(-1) === 'third');
+    const { db } = group.leader()?.db as ClusterDb;
+    const commit = db.commit.bind(db);
+    let acknowledge = (): void => undefined;
+    const acknowledged = new Promise<void>((resolve) => (acknowledge = resolve));
+    db.commit = (operations, durability) => commit(operations, durability).then(() => acknowledged);
+    const before = appliedOf(group, leader);
+    await group.put('k0', 'later');
+    await group.until(() => rowsOf(group, leader)[0] === 'later');
+    group.cutOff.clear();
+    await group.until(() => eventsOf(group, behind).includes('snapshot installed'));
+    const [replica] = [...(group.stores.get(behind)?.store.peers ?? [])];
+    const found = [rowsOf(group, behind)[0], replica?.region.origin, appliedOf(group, leader)];
+    acknowledge();
+    expect(found).toEqual(['later', before + 1, before]);
+    await group.put('k1', 'after');
+    await group.until(() => IDS.every((id) => rowsOf(group, id)[1] === 'after'));
+  });
+
   it('gets another snapshot if the export fails before the offer is sent', async () => {
     const { group, behind } = await followerBehind(1);
     const db = group.leader()?.db as ClusterDb;

@@ -54,6 +54,7 @@ describe('the transfer of a snapshot', () => {
         gcSafePointOf: () => 0,
         logShare: { sizeOf: () => 0, catchUpBytesMax: 1 },
       },
+      visibleRegionOf: (peer: Peer) => peer.region,
     } as unknown as SnapshotSenderHost);
     const install = (_: Peer, region: RegionMeta, paths: readonly string[]) => {
       steps.push({
