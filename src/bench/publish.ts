@@ -98,7 +98,7 @@ function print(
   if (comparison !== null) tables.push(comparisonTable(comparison));
   sink.log(tables.map((table) => tableText(table)).join('\n\n'));
   const modes = [...new Set(medians.map(({ mode }) => mode))].join(', ');
-  sink.note(`\nDurability: ${modes}. For all columns, use --csv, --html or --json.`);
+  sink.log(`\nDurability: ${modes}. For all columns, use --csv, --html or --json.`);
   for (const name of comparison?.onlyHere ?? []) sink.note(`not in the base: ${name}`);
   for (const name of comparison?.onlyInBase ?? []) sink.note(`only in the base: ${name}`);
 }

@@ -131,7 +131,9 @@ describe.runIf(hasChromium())('the tree of nokv ui', () => {
     const page = await visitTree(workdir, ...key);
     const card = page.getByRole('region', { name: 'Value log' });
     await card.getByText('Garbage leaves out deleted, overwritten and expired values').waitFor();
-    const printed = outputOf(nokv(['vlog', '--workdir', workdir, ...key])).match(/^ *\d+ .*%.*$/gm)!;
+    const printed = outputOf(nokv(['vlog', '--workdir', workdir, ...key]))
+      .replaceAll(/[█░]/g, '')
+      .match(/^\d+\.vlog .*%.*$/gm)!;
     const shown = await card.locator('tbody tr').allInnerTexts();
     const figuresOf = (line: string) => /[\d.]+ K?i?B.*?% \S+/.exec(line.replace(/\s+/g, ' '))![0];
     expect(shown.map(figuresOf)).toEqual(printed.map(figuresOf));

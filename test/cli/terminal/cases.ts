@@ -100,8 +100,14 @@ export const INSTANT: Cases<Case> = {
   'wal dump': DB,
 };
 
-/** These instant commands print new keys or certificates, so their text differs in each run. */
-export const RANDOM_TEXT: readonly string[] = ['cert create-ca', 'key create'];
+/** The text of these instant commands has a new random id or key in each run, or the spinner of an oclif plugin. */
+export const NOT_COMPARED: readonly string[] = [
+  'autocomplete',
+  'autocomplete create',
+  'cert create-ca',
+  'config init',
+  'key create',
+];
 
 const SMALL = { args: '-w ../small' };
 

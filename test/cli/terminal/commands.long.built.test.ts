@@ -38,7 +38,8 @@ function factsOf(session: Session): string {
   return session.screen
     .replaceAll(/\s+/g, ' ')
     .replaceAll(/run-\w{6}/g, 'DIR')
-    .replaceAll(CHANGING, 'N');
+    .replaceAll(CHANGING, 'N')
+    .trim();
 }
 
 /**
@@ -59,7 +60,7 @@ const COMMANDS = Object.entries(manifest.commands).map(([id, { flags }]) => ({
 
 function listOf<T extends cases.Case>(table: Readonly<Record<string, T | readonly T[]>>, more = '') {
   return Object.entries(table).flatMap(([name, some]) =>
-    ([some].flat() as T[]).map((one) => ({ ...one, args: `${name} ${one.args} ${more}`.trim() })),
+    ([some].flat() as T[]).map((one) => ({ ...one, name, args: `${name} ${one.args} ${more}`.trim() })),
   );
 }
 
@@ -203,7 +204,7 @@ describe.runIf(hasLinux('/proc') && hasProgram('script'))('on a terminal', async
         const session = await runToEnd(one, 'foreground', context);
         expect(session.bytesRead).toBeLessThan(LARGE_BYTES / 20);
         expectRestored(session);
-        if ((one.copies ?? one.before) !== undefined || cases.RANDOM_TEXT.includes(one.args)) return;
+        if ((one.copies ?? one.before) !== undefined || cases.NOT_COMPARED.includes(one.name)) return;
         expect(factsOf(await runToEnd(one, 'piped', context))).toBe(factsOf(session));
       });
     }

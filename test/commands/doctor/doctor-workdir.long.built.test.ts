@@ -52,7 +52,7 @@ function changeFile(path: string, part: string, change: (bytes: Buffer) => void)
 describe('nokv doctor --workdir', () => {
   it('exits with status 0 for an intact workdir', async () => {
     const { status, stdout } = await run(`nokv doctor -w ${shellWord(workdir())}`);
-    expect(stdout).toMatch(/stopped, standalone, .*all files checked\n\nhealthy\n$/);
+    expect(stdout).toMatch(/stopped, standalone, .*all files checked\nbackup [^]*\n\nhealthy\n$/);
     expect(status).toBe(0);
   });
 

@@ -47,7 +47,7 @@ describe('nokv doctor', () => {
         timeout: 20_000,
         interval: 500,
       })
-      .toMatch(/1 store, 1 region, control plane: up\n\nhealthy\n$/);
+      .toMatch(/1 store, 1 region, control plane: up\nbackup [^]*\n\nhealthy\n$/);
   });
 
   it('notes a small cache in text and in JSON, and leaves the status alone', async () => {

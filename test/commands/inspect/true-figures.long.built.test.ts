@@ -109,8 +109,7 @@ async function checkSpace(workdir: string, data: SkewedData, isCompacted: boolea
   for (const command of [Stats, Vlog]) {
     const shown = await runInProcess(command, ['--workdir', workdir], true);
     const piped = await runInProcess(command, ['--workdir', workdir]);
-    for (const text of [shown.stdout, piped.stderr]) expect(text).toMatch(/leaves\sout[^]*"nokv\sspace"/);
-    expect(piped.stdout).not.toContain('nokv space');
+    for (const text of [shown.stdout, piped.stdout]) expect(text).toMatch(/leaves\sout[^]*"nokv\sspace"/);
   }
 }
 
