@@ -46,8 +46,8 @@ const LAYERS = [
 
 /** Packages that the build puts into the published files. */
 const BUNDLED =
-  '^node_modules/(@aws-sdk/client-s3|@codemirror/[^/]+|@lezer/highlight|@oclif/[^/]+|@peculiar/x509|abstract-level|chalk|cli-table3|' +
-  'csv-parse|diff|jsonc-parser|msgpackr|ora|preact|reflect-metadata|smol-toml|valibot)/';
+  '^node_modules/(@aws-sdk/client-s3|@codemirror/[^/]+|@exodus/bytes|@lezer/highlight|@oclif/[^/]+|@peculiar/x509|abstract-level|' +
+  'chalk|cli-table3|csv-parse|diff|jsonc-parser|msgpackr|ora|preact|reflect-metadata|smol-toml|valibot)/';
 /** The Redis gateway without its backends. */
 const GATEWAY = 'redis/(?!backend/)';
 

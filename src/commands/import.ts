@@ -11,7 +11,7 @@ import {
   optionsFlag,
   targetFlags,
 } from '../cli/flags/common-flags.js';
-import { csvFlags, FORMAT_HEAD_BYTES, importFormatOf, needsHead } from '../cli/flags/csv-flags.js';
+import { csvFlags, FORMAT_HEAD_BYTES, importFormatOf, needsHead, withCharset } from '../cli/flags/csv-flags.js';
 import { toggle } from '../cli/flags/flag-builders.js';
 import { checkExport } from '../cli/io/export-checksum.js';
 import { startProgress, type Progress } from '../cli/io/progress.js';
@@ -66,7 +66,7 @@ export default class Import extends BaseCommand<typeof Import> {
     'expires_at in milliseconds since 1970. A value may also be a JSON object or array. Expired rows are skipped and counted. A ' +
     'missing database is created.\n\n' +
     'In CSV or in lines of other JSON objects, --key-column names the key, and the value is an object of all columns. Cells stay ' +
-    'text unless --column-type says otherwise. The delimiter and the charset are detected. See docs/guides/import-export.md.\n\n' +
+    'text unless --column-type says otherwise. The delimiter is detected. A file that is not UTF-8 needs a byte order mark or --charset. See docs/guides/import-export.md.\n\n' +
     'With --collection, the command first compares the start of the file with the stored rows and the indexes. It warns of missing ' +
     'columns, and of columns and keys whose case or type differs. It names the fix, and then imports the file as it is, so run it with ' +
     '--dry-run first. A row replaces the whole stored row with its key, unless you give --merge. A merge warns of the fields and rows ' +
@@ -145,6 +145,7 @@ export default class Import extends BaseCommand<typeof Import> {
     try {
       const { flags } = this;
       let head: Buffer = Buffer.alloc(0);
+      source = await withCharset(source, flags);
       if (needsHead(flags)) [head, source] = await peeked(source, FORMAT_HEAD_BYTES);
       const known = await flagsOfImport(flags);
       input = await this.#openInput(source, head, known);
@@ -180,7 +181,7 @@ export default class Import extends BaseCommand<typeof Import> {
    */
   async #openInput(source: Source, head: Buffer, flags: ImportFlags): Promise<ImportInput> {
     const codec = await openRowCodec(flags);
-    const format = await importFormatOf(flags, source, head);
+    const format = importFormatOf(flags, source, head);
     if (format === undefined && !flags['ignore-checksum']) {
       const encodings = jsonEncodingsOf(flags, codec);
       await checkExport(source, (text, onLine) => canonicalLines(text, onLine, codec), flags.quiet, encodings);

@@ -2,7 +2,6 @@ import { string } from '@oclif/core/args';
 import { string as stringFlag } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
 import { VALUE_BYTES_MAX } from '../base/limits.js';
-import { decodeText } from '../base/text/text.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { encodingFlags, formatFor } from '../cli/flags/app-flags.js';
 import {
@@ -19,6 +18,7 @@ import {
 import { toggle } from '../cli/flags/flag-builders.js';
 import { parseKey, parseText, type TextFormat } from '../cli/format/key-format.js';
 import { readWhole } from '../cli/io/source.js';
+import { decodeText } from '../env/input-text.js';
 import type { ViewFlags } from '../transfer/app-data/app-view.js';
 import { definedWriterOf, warnIfDenied } from '../transfer/app-data/definitions.js';
 import { openRowCodec } from '../transfer/app-data/open-view.js';

@@ -1,4 +1,5 @@
 import { createInterface } from 'node:readline';
+import { Readable } from 'node:stream';
 import { string } from '@oclif/core/flags';
 import { unlessAborted } from '../base/time/aborted.js';
 import { BaseCommand } from '../cli/command/base-command.js';
@@ -21,6 +22,7 @@ import { ShellHistory } from '../cli/shell/history.js';
 import { CommandStopped, promptForCommands } from '../cli/shell/prompt.js';
 import { runScript } from '../cli/shell/script.js';
 import { Shell as Interpreter, type ShellMode } from '../cli/shell/shell.js';
+import { utf8Chunks } from '../env/input-text.js';
 import { openShellStore, type ShellRowStore } from '../transfer/rows/shell-store.js';
 
 /** The row limit of an interactive scan without --limit. */
@@ -107,9 +109,16 @@ export default class Shell extends BaseCommand<typeof Shell> {
     if (exec !== undefined) {
       await runScript(shell, exec, '--exec', signal, this.output);
     } else {
-      process.stdin.on('data', () => this.#inputs++);
-      const lines = createInterface({ input: process.stdin, crlfDelay: Infinity });
-      await unlessAborted(runScript(shell, lines, 'line', signal, this.output), signal);
+      const input = Readable.from(utf8Chunks(process.stdin, 'the script')).on('data', () => this.#inputs++);
+      const lines = createInterface({ input, crlfDelay: Infinity });
+      try {
+        await unlessAborted(runScript(shell, lines, 'line', signal, this.output), signal);
+      } finally {
+        // A pending read would keep the process alive, and its failure is of no interest any more.
+        lines.close();
+        input.on('error', () => undefined);
+        process.stdin.destroy();
+      }
     }
     if (this.jsonEnabled()) await this.jsonLine({ end: true });
   }

@@ -2,6 +2,7 @@
 
 import { NokvError } from '../base/errors.js';
 import { readInputFile } from '../env/input-file.js';
+import { decodeBytes } from '../env/input-text.js';
 import { createNodeEnv } from '../env/node-env.js';
 
 const FILE_BYTES_MAX = 1024 * 1024;
@@ -64,13 +65,8 @@ export function lazyLogin(flags: {
 /** Returns the text of the file without its byte order mark and surrounding white space. */
 export function readText(path: string, source: string): string {
   const bytes = readInputFile(createNodeEnv().fs, path, FILE_BYTES_MAX, source);
-  // decodeText is too strict here: it refuses random bytes, and random text that begins like a compressed file.
-  return new TextDecoder(encodingOf(bytes)).decode(bytes).trim();
-}
-
-function encodingOf([first, second]: Uint8Array): string {
-  if (first === 0xff && second === 0xfe) return 'utf-16le';
-  return first === 0xfe && second === 0xff ? 'utf-16be' : 'utf-8';
+  // The line endings within a secret are part of it.
+  return decodeBytes(bytes, path).trim();
 }
 
 /**

@@ -6,7 +6,7 @@
 
 import { printParseErrorCode, visit } from 'jsonc-parser';
 import { NokvError } from '../base/errors.js';
-import { decodeLoosely, decodeText } from '../base/text/text.js';
+import { decodeText } from '../env/input-text.js';
 
 /** The parser is recursive. A topology has five levels. */
 const DEPTH_MAX = 100;
@@ -77,7 +77,7 @@ export class TopologyText {
   constructor(bytes: Uint8Array, file: string, hasLines = true) {
     this.file = file;
     this.#hasLines = hasLines;
-    this.#text = decode(bytes, file);
+    this.#text = decodeText(bytes, file);
     this.value = this.#parse();
   }
 
@@ -210,20 +210,3 @@ function pathText(path: readonly Segment[]): string {
 const withParents = (at: string): string[] => [at, at.slice(0, Math.max(at.lastIndexOf('.'), 0)), ''];
 
 const suffixOf = ({ line, column }: Position): string => ` (line ${line}, column ${column})`;
-
-/** Adds the position of the first invalid byte to the error of `decodeText`. */
-function decode(bytes: Uint8Array, file: string): string {
-  try {
-    return decodeText(bytes, file);
-  } catch (cause) {
-    if (!(cause instanceof NokvError) || cause.details['encoding'] === undefined) throw cause;
-    const text = decodeLoosely(bytes, file);
-    const lines = text.slice(0, text.indexOf('\uFFFD')).split(/\r\n?|\n/);
-    const position = positionAt(lines.length - 1, lines.at(-1)?.length ?? 0);
-    throw new NokvError('NOKV_INVALID', cause.message + suffixOf(position), {
-      details: { ...cause.details, ...position },
-      hint: cause.hint,
-      cause,
-    });
-  }
-}

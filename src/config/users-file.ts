@@ -4,8 +4,8 @@ import { decodeCatalog, encodeCatalog } from '../auth/catalog-codec.js';
 import type { Catalog } from '../auth/catalog.js';
 import { NokvError } from '../base/errors.js';
 import { jsonLine, parseObject } from '../base/files/json-file.js';
-import { decodeLoosely } from '../base/text/text.js';
 import { readInputFile } from '../env/input-file.js';
+import { decodeText } from '../env/input-text.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { NODE_HASHES } from '../env/node-hashes.js';
 import { replaceFiles } from '../env/private-files.js';
@@ -24,7 +24,7 @@ export function writeUsersFile(path: string, catalog: Catalog): void {
  * IoError
  */
 export function readUsersFile(path: string): Catalog {
-  const text = decodeLoosely(readInputFile(createNodeEnv().fs, path), path);
+  const text = decodeText(readInputFile(createNodeEnv().fs, path), path);
   // A parse error is dropped, because it quotes the input, which may be a secret that was named by mistake.
   const { nokv_users: encoded, sha256 } = parseObject(text);
   const bytes = Buffer.from(typeof encoded === 'string' ? encoded : '', 'base64');

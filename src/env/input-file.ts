@@ -6,7 +6,7 @@
 import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import type { Fs } from '../base/env.js';
 import { IoError, NokvError } from '../base/errors.js';
-import { decodeText } from '../base/text/text.js';
+import { decodeText } from './input-text.js';
 import { errnoOf, toIoError } from './system-error.js';
 
 const MIB = 1024 * 1024;
@@ -45,7 +45,7 @@ export function readInputFile(
  * `readInputFile`
  */
 export function readPemFile(fs: Pick<Fs, 'stat' | 'readFile'>, path: string): Uint8Array {
-  return new TextEncoder().encode(decodeText(readInputFile(fs, path), path, true));
+  return new TextEncoder().encode(decodeText(readInputFile(fs, path), path));
 }
 
 function readFileOrPipe(fs: Pick<Fs, 'stat' | 'readFile'>, path: string, bytesMax: number): Uint8Array {

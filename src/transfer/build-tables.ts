@@ -4,9 +4,9 @@
  */
 
 import { NokvError } from '../base/errors.js';
-import { textChunks } from '../base/text/text.js';
 import type { TableWriter } from '../engine/external/table-writer.js';
 import type { FamilyName } from '../engine/options.js';
+import { textChunks } from '../env/input-text.js';
 import { isLocalRow } from './export-rows.js';
 import { LineReader } from './lines/line-reader.js';
 import { parseLine } from './lines/parse-line.js';

@@ -7,6 +7,7 @@ export const DEFAULT_KEY_COLUMN = 'key';
 export const COLUMN_TYPES = ['text', 'number', 'boolean', 'date', 'json'] as const;
 /** Workbooks are included, so that the CSV reader explains how to save them. */
 export const CSV_NAME = /\.(csv|tsv|xlsx?|ods)$/i;
+export const JSON_NAME = /\.(jsonl?|ndjson)$/i;
 
 export type ColumnType = (typeof COLUMN_TYPES)[number];
 
@@ -31,7 +32,13 @@ export interface CsvOptions {
   readonly omitsEmpty?: boolean | undefined;
   /** One ASCII character. Default: that of the file's sep= line or header. */
   readonly delimiter?: string | undefined;
-  readonly charset?: string | undefined;
+  /**
+   * False if quotes are ordinary characters. Default: they enclose cells, but a tab-separated file is refused where a
+   * quote may hide rows.
+   */
+  readonly hasQuotes?: boolean | undefined;
+  /** The number of the header's line, counted from 1. Default: the first line that has the key columns. */
+  readonly headerLine?: number | undefined;
 }
 
 export interface ObjectFields {

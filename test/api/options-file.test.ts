@@ -201,6 +201,6 @@ describe('readOptions', () => {
     expect(codeOf('/none')).toBe('NOKV_NOT_FOUND Cannot read options: there is no /none');
     expect(codeOf('/folder')).toMatch(/^NOKV_INVALID .*\/folder: it is a directory$/);
     expect(codeOf('/large')).toMatch(/^NOKV_INVALID .*\/large: it has more than 1 MiB$/);
-    expect(codeOf('/bytes')).toMatch(/^NOKV_INVALID .*\/bytes: it is not UTF-8$/);
+    expect(codeOf('/bytes')).toMatch(/^NOKV_INVALID .*\/bytes: it is not UTF-8 \(line 1, column \d+\)$/);
   });
 });

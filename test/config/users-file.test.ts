@@ -20,9 +20,7 @@ it.each([
   ['as it was written', Buffer.from(TEXT)],
   ['with a byte order mark and CRLF', Buffer.from(`\uFEFF${TEXT.replaceAll('\n', '\r\n')}`)],
   ['as UTF-16', Buffer.from(`\uFEFF${TEXT}`, 'utf16le')],
-  ['as UTF-16 without a byte order mark', Buffer.from(TEXT, 'utf16le')],
   ['as big-endian UTF-16', Buffer.from(`\uFEFF${TEXT}`, 'utf16le').swap16()],
-  ['with an added field in Latin-1', Buffer.from(TEXT.replace('{', '{"note":"é",'), 'latin1')],
 ])('reads the users %s', (_, bytes) => {
   writeFileSync(PATH, bytes);
   expect(readUsersFile(PATH).revision).toBe(7);

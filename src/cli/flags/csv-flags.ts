@@ -1,14 +1,15 @@
 /** The flags with which `nokv import` reads CSV or plain JSON objects, and the choice between CSV and JSON Lines. */
 
-import { option, string } from '@oclif/core/flags';
+import { boolean, integer, option, string } from '@oclif/core/flags';
 import type { InferredFlags } from '@oclif/core/interfaces';
 import { NokvError } from '../../base/errors.js';
-import { textChunks } from '../../base/text/text.js';
+import { previewOf, utf8Chunks } from '../../env/input-text.js';
 import {
   COLUMN_TYPES,
   type ColumnType,
   CSV_NAME,
   type CsvOptions,
+  JSON_NAME,
   type ObjectFields,
 } from '../../transfer/import-format.js';
 import type { Source } from '../io/source.js';
@@ -17,10 +18,7 @@ import { inGroup, toggle } from './flag-builders.js';
 /** The number of leading bytes that tell JSON objects from CSV. */
 export const FORMAT_HEAD_BYTES = 16;
 const GROUP = 'CSV';
-/**
- * Matches a row of JSON Lines anywhere in a text. A quoted cell of CSV cannot match, because its quotes are doubled.
- */
-const ROW_LINE = /^\{ *"(key|value)(_base64)?" *:/m;
+const CHARSET_VARIABLE = 'NOKV_CSV_CHARSET';
 
 const JSON_HINT =
   'Omit the CSV flags. JSON has its own types, and a merge keeps the fields that a line omits. If the file is CSV, give --format csv';
@@ -39,6 +37,12 @@ const fieldFlags = inGroup(GROUP, {
     description:
       'column or JSON field that holds the values (default: an object of all of them; in CSV with only the columns key and value, value)',
     env: 'NOKV_VALUE_COLUMN',
+    helpValue: 'NAME',
+  }),
+  charset: string({
+    description:
+      'charset of a file without a byte order mark, such as windows-1252 for Western Excel, or shift_jis (default utf-8)',
+    env: CHARSET_VARIABLE,
     helpValue: 'NAME',
   }),
 });
@@ -61,11 +65,18 @@ const csvOnlyFlags = inGroup(GROUP, {
     env: 'NOKV_CSV_DELIMITER',
     helpValue: 'CHARACTER',
   }),
-  charset: string({
+  quotes: boolean({
     description:
-      'charset of a file without a byte order mark, such as shift_jis (default: UTF-8, UTF-16 or Windows-1252)',
-    env: 'NOKV_CSV_CHARSET',
-    helpValue: 'NAME',
+      'quotes enclose cells; --no-quotes makes them ordinary characters (default: they do, but a tab-separated file is refused where a quote may hide rows)',
+    env: 'NOKV_CSV_QUOTES',
+    allowNo: true,
+  }),
+  'header-line': integer({
+    description: 'number of the line that has the header (default: the first line with the key column)',
+    env: 'NOKV_CSV_HEADER_LINE',
+    helpValue: 'N',
+    min: 1,
+    exclusive: ['columns'],
   }),
   decimal: option({
     description: 'decimal mark in columns of type number (default point)',
@@ -97,8 +108,8 @@ const csvOnlyFlags = inGroup(GROUP, {
 export const csvFlags = {
   format: option({
     description:
-      'format of the file (default: csv with a CSV flag or a name that ends in .csv or .tsv, unless it begins with a JSON object; ' +
-      'otherwise jsonl)',
+      'format of the file (default: that of the extension .csv, .tsv, .jsonl, .ndjson or .json; otherwise jsonl, or csv with a CSV flag ' +
+      'unless the file begins with a JSON object)',
     env: 'NOKV_IMPORT_FORMAT',
     options: ['jsonl', 'csv'] as const,
   })(),
@@ -113,41 +124,54 @@ type CsvFlags = Omit<InferredFlags<typeof csvFlags>, 'json'>;
  * pipe.
  */
 export function needsHead(flags: CsvFlags): boolean {
-  return (flags['key-column'] ?? flags['value-column'] ?? csvOnlyFlagIn(flags)) !== undefined;
+  return (flags['key-column'] ?? flags['value-column'] ?? flags.charset ?? csvOnlyFlagIn(flags)) !== undefined;
 }
 
 function csvOnlyFlagIn(flags: CsvFlags): keyof typeof csvOnlyFlags | undefined {
   return (Object.keys(csvOnlyFlags) as (keyof typeof csvOnlyFlags)[]).find(
-    (name) => flags[name] !== undefined && flags[name] !== false,
+    (name) => flags[name] !== undefined && (flags[name] !== false || name === 'quotes'),
   );
 }
 
 /**
- * Returns the options of the CSV reader, or the fields to take from JSON objects, or undefined if the source has the
- * JSON Lines of an export. `head` is the start of the source. @throws (rejects) NokvError NOKV_INVALID
+ * Returns the source as UTF-8 if --charset names its encoding. Its size is then unknown.
+ * @throws (rejects) NokvError NOKV_INVALID for an unknown charset
  */
-export async function importFormatOf(
-  flags: CsvFlags,
-  source: Source,
-  head: Buffer,
-): Promise<CsvOptions | ObjectFields | undefined> {
-  const given = csvOnlyFlagIn(flags);
-  if (flags.format === 'jsonl' && given !== undefined) {
-    throw invalid(given, 'it applies only to CSV', 'Omit it, or omit --format jsonl');
+export async function withCharset(source: Source, { charset }: CsvFlags): Promise<Source> {
+  if (charset === undefined) return source;
+  // This import adds the large tables of the Asian charsets to the decoder.
+  const { normalizeEncoding } = await import('@exodus/bytes/encoding.js');
+  const encoding = normalizeEncoding(charset);
+  if (encoding === null || encoding === 'replacement') {
+    const hint = 'Give a name such as utf-8, windows-1252, windows-1251 or shift_jis';
+    throw invalid('charset', `there is no charset "${charset}"`, hint);
   }
-  // With --columns or --delimiter, a line that begins with a brace may well be a record of cells.
-  if (
-    given !== undefined &&
-    (flags.format ?? flags.columns ?? flags.delimiter) === undefined &&
-    beginsWithObject(head)
-  ) {
-    throw invalid(given, 'it applies only to CSV, and the file has lines of JSON', JSON_HINT);
+  const { name, chunks, reread } = source;
+  return {
+    ...source,
+    chunks: utf8Chunks(chunks, name, encoding),
+    bytes: encoding === 'utf-8' ? source.bytes : undefined,
+    ...(reread && { reread: () => utf8Chunks(reread(), name, encoding) }),
+  };
+}
+
+/**
+ * Returns the options of the CSV reader, or the fields to take from JSON objects, or undefined if the source has the
+ * JSON Lines of an export. `head` is the start of the source. @throws NokvError NOKV_INVALID
+ */
+export function importFormatOf(flags: CsvFlags, source: Source, head: Buffer): CsvOptions | ObjectFields | undefined {
+  const given = csvOnlyFlagIn(flags);
+  const isCsv = (flags.format ?? formatOfName(source) ?? formatOfHead(flags, head)) === 'csv';
+  if (!isCsv && given !== undefined) {
+    throw flags.format === undefined
+      ? invalid(given, 'it applies only to CSV, and the file has lines of JSON', JSON_HINT)
+      : invalid(given, 'it applies only to CSV', 'Omit it, or omit --format jsonl');
+  }
+  // A variable that was set for the sheets of a user would garble the UTF-8 of an export.
+  if (!isCsv && flags.charset !== undefined && flags.charset === process.env[CHARSET_VARIABLE]) {
+    throw invalid('charset', `${CHARSET_VARIABLE} applies only to CSV`, 'Unset the variable');
   }
   const hasFields = flags['key-column'] !== undefined || flags['value-column'] !== undefined;
-  const isCsv =
-    flags.format === undefined
-      ? given !== undefined || (hasFields ? !beginsWithObject(head) : await isNamedCsv(source))
-      : flags.format === 'csv';
   if (!isCsv && !hasFields) return undefined;
   if (!isCsv) return { keyFields: flags['key-column'] ?? ['key'], valueField: flags['value-column'] };
   return {
@@ -161,27 +185,21 @@ export async function importFormatOf(
     isEmptyNull: flags['empty-as-null'],
     omitsEmpty: flags['omit-empty'],
     delimiter: flags.delimiter === undefined ? undefined : parseDelimiter(flags.delimiter),
-    charset: flags.charset,
+    hasQuotes: flags.quotes,
+    headerLine: flags['header-line'],
   };
 }
 
-/**
- * True if the source is a regular file with the name of a CSV file. `nokv export --out rows.csv` writes JSON Lines
- * despite the name, so a file that has such lines is not CSV. Nor is an empty file, because the checksum of an export
- * must still find that it has lost its rows.
- */
-async function isNamedCsv({ name, reread }: Source): Promise<boolean> {
-  if (!CSV_NAME.test(name) || reread === undefined) return false;
-  try {
-    for await (const chunk of textChunks(reread(), name)) {
-      const text = Buffer.from(chunk).toString();
-      return !/^\s*\{/.test(text) && !ROW_LINE.test(text);
-    }
-    return false;
-  } catch {
-    // The CSV reader reports what is wrong with the file.
-    return true;
-  }
+/** An empty file has no format, so the checksum of an export can find that it has lost its rows under any name. */
+function formatOfName({ name, bytes }: Source): CsvFlags['format'] {
+  if (JSON_NAME.test(name)) return 'jsonl';
+  return CSV_NAME.test(name) && bytes !== 0 ? 'csv' : undefined;
+}
+
+function formatOfHead(flags: CsvFlags, head: Buffer): CsvFlags['format'] {
+  // With --columns or --delimiter, a line that begins with a brace may well be a record of cells.
+  if ((flags.columns ?? flags.delimiter) !== undefined) return 'csv';
+  return needsHead(flags) && !beginsWithObject(head) ? 'csv' : 'jsonl';
 }
 
 /**
@@ -189,9 +207,7 @@ async function isNamedCsv({ name, reread }: Source): Promise<boolean> {
  * advice.
  */
 function beginsWithObject(head: Buffer): boolean {
-  // The zero bytes of UTF-16 and all byte order marks are removed.
-  const text = head.toString('latin1', 0, 1024);
-  return /^\s*(\[\s*)?\{\s*"/.test(text.replaceAll(/^(\xef\xbb\xbf|\xff\xfe|\xfe\xff)|\0/g, ''));
+  return /^\s*(\[\s*)?\{\s*"/.test(previewOf(head.subarray(0, 1024)));
 }
 
 function parseColumnType(text: string): readonly [string, ColumnType] {

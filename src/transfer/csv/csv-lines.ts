@@ -9,14 +9,15 @@
 
 import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
+import { utf8Chunks } from '../../env/input-text.js';
 import type { CsvOptions, FileFields } from '../import-format.js';
 import type { LineReader } from '../lines/line-reader.js';
 import { type ParsedLine, parseLine } from '../lines/parse-line.js';
 import type { JsonParts } from '../lines/row-line.js';
-import { CellDecoder, openCsvBytes, readAhead, resumed, UTF8_BOM } from './charset.js';
 import { BadRecord, Columns, type CsvParts, withIndexNames } from './columns.js';
-import { findLayout, HEAD_BYTES } from './layout.js';
-import { type CsvRecord, readRecords } from './records.js';
+import { readAhead, resumed } from './file-head.js';
+import { findLayout, HEAD_BYTES, UTF8_BOM } from './layout.js';
+import { type CsvRecord, NOT_UTF8, QUOTES_ADVICE, readRecords, textOfCells } from './records.js';
 
 const PROBLEM_MARK = '!';
 /** Old Windows programs end a text file with Ctrl-Z. */
@@ -27,7 +28,7 @@ export interface CsvInput {
   readonly name: string;
   /** The caller ends the iterator. */
   readonly chunks: AsyncIterator<Uint8Array>;
-  /** Called for a guess that the user should check. */
+  /** Called if a title above the header is skipped. */
   readonly onWarning: (text: string) => void;
   /** Called with the names of the columns, once they are checked. */
   readonly onColumns?: (names: readonly string[], fields: FileFields | undefined) => void;
@@ -43,28 +44,21 @@ export async function openCsvLines(
   options: CsvOptions,
   parts: CsvParts,
 ): Promise<AsyncIterable<Uint8Array>> {
-  const bytes = await openCsvBytes(chunks, name, options.charset);
-  const head = await readAhead(bytes.chunks, HEAD_BYTES + UTF8_BOM.length);
+  const bytes = utf8Chunks({ [Symbol.asyncIterator]: () => chunks }, name);
+  const head = await readAhead(bytes, HEAD_BYTES + UTF8_BOM.length);
   const layout = findLayout(head, options, name);
-  if (layout === undefined) return resumed(new Uint8Array(0), bytes.chunks);
+  if (layout === undefined) return resumed(new Uint8Array(0), bytes);
   const { delimiter, start, line } = layout;
-  if (layout.hasTitle) onWarning(`the header is in line ${line}; the lines above it are skipped`);
-  if (layout.rivalLine !== undefined) {
-    onWarning(
-      `line ${layout.rivalLine} names the key column too, and is imported as a row; if line ${line} is a title, delete it from the file`,
-    );
-  }
-  const decoder = new CellDecoder(bytes.isUtf8, (first) =>
-    onWarning(`line ${first} is not UTF-8, so the file is read as Windows-1252; --charset names another charset`),
-  );
-  const batches = readRecords(resumed(head.subarray(start), bytes.chunks), layout, line, name);
+  if (layout.hasTitle && options.headerLine === undefined)
+    onWarning(`the header is in line ${line}; the lines above it are skipped`);
+  const batches = readRecords(resumed(head.subarray(start), bytes), layout, line, name);
   const first = [...((await batches.next()).value ?? [])];
   let [names, where, skipped] = [options.columns, '--columns', line - 1];
   if (names === undefined) {
     // The layout has found this record, so it exists.
     const header = first.shift() as CsvRecord;
     where = `the header in line ${line} of ${name}`;
-    const cells = cellsOf(header, decoder);
+    const cells = cellsOf(header);
     if (typeof cells === 'string') {
       throw new NokvError('NOKV_INVALID', `Cannot use ${where}: ${cells}`, {
         hint: 'Correct the header',
@@ -75,7 +69,7 @@ export async function openCsvLines(
   }
   const columns = new Columns(names, { ...options, delimiter }, parts, where);
   onColumns?.(withIndexNames(names), columns.fields);
-  return linesOf(skipped, first, batches, (record) => lineOf(record, decoder, columns));
+  return linesOf(skipped, first, batches, (record) => lineOf(record, columns));
 }
 
 /** Parses a line that `openCsvLines` has produced. */
@@ -105,8 +99,8 @@ async function* linesOf(
   }
 }
 
-function lineOf(record: CsvRecord, decoder: CellDecoder, columns: Columns): string {
-  const cells = cellsOf(record, decoder);
+function lineOf(record: CsvRecord, columns: Columns): string {
+  const cells = cellsOf(record);
   try {
     if (typeof cells === 'string') throw new BadRecord(cells);
     return cells.every((cell) => cell.trim() === '' || cell === END_OF_FILE) ? '' : columns.lineOf(cells);
@@ -118,7 +112,8 @@ function lineOf(record: CsvRecord, decoder: CellDecoder, columns: Columns): stri
 }
 
 /** Returns the text of the cells, or a clause that says what is wrong with them. */
-function cellsOf({ cells, line, hasBrokenQuotes }: CsvRecord, decoder: CellDecoder): readonly string[] | string {
-  if (hasBrokenQuotes) return 'a quoted cell has text outside its quotes, or a quote that is not doubled';
-  return decoder.decode(cells, line);
+function cellsOf({ cells, hasBrokenQuotes }: CsvRecord): readonly string[] | string {
+  if (hasBrokenQuotes)
+    return `a quoted cell has text outside its quotes, or a quote that is not doubled; ${QUOTES_ADVICE}`;
+  return textOfCells(cells) ?? NOT_UTF8;
 }

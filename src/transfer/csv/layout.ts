@@ -9,15 +9,17 @@ import { parse } from 'csv-parse/sync';
 import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import { type CsvOptions, DEFAULT_KEY_COLUMN } from '../import-format.js';
-import { CellDecoder, UTF8_BOM } from './charset.js';
 import { isSameName, listedNames } from './column-names.js';
 import { withIndexNames } from './columns.js';
-import { type Dialect, parserOptions } from './records.js';
+import { type Dialect, NOT_UTF8, parserOptions, textOfCells } from './records.js';
 
 /** The header must begin within this many bytes, and within HEADER_LINES_MAX lines that are not blank. */
 export const HEAD_BYTES = MIB;
+export const UTF8_BOM = Buffer.from('efbbbf', 'hex');
 const HEADER_LINES_MAX = 20;
 const DELIMITERS = [',', ';', '\t', '|'];
+/** Where several delimiters fit a header, the first one counts. */
+const TSV_DELIMITERS = ['\t', ',', ';', '|'];
 /** Excel's way to name the delimiter. A spreadsheet that saves the file again may quote and pad that line. */
 const SEPARATOR_LINE = /^"?sep=([^"\r\n])"?[,;\t]*(?:\r\n?|\n|$)/i;
 const BLANK_LINE = /^[\s,;|]*$/;
@@ -28,11 +30,6 @@ export interface CsvLayout extends Dialect {
   readonly line: number;
   /** True if lines with text precede the header. */
   readonly hasTitle: boolean;
-  /**
-   * The line of the first row, if that row names the key columns too. The header may then be a title as wide as its
-   * table.
-   */
-  readonly rivalLine?: number;
 }
 
 /** One line, as it reads with one delimiter. */
@@ -41,46 +38,73 @@ interface Reading extends CsvLayout {
 }
 
 /**
- * `head` is the start of the file. Returns undefined if it is blank. @throws NokvError NOKV_INVALID if it has no header
+ * `head` is the start of the file. Returns undefined if it is blank.
+ * @throws NokvError NOKV_INVALID if it has no header, or two lines that could be the header
  */
 export function findLayout(head: Buffer, options: CsvOptions, name: string): CsvLayout | undefined {
+  const { columns, hasQuotes, headerLine } = options;
   const bomBytes = UTF8_BOM.equals(head.subarray(0, UTF8_BOM.length)) ? UTF8_BOM.length : 0;
   const text = head.toString('latin1', bomBytes, HEAD_BYTES);
   const [separatorLine, separator] = SEPARATOR_LINE.exec(text) ?? [];
   const given = options.delimiter ?? separator;
+  const usual = /\.tsv$/i.test(name) ? TSV_DELIMITERS : DELIMITERS;
   const seen: Reading[] = [];
   const headers: Reading[] = [];
   let [line, count] = [0, 0];
   for (const { 0: content, index } of text.matchAll(/[^\r\n]*(?:\r\n?|\n|$)/g)) {
     if ((++line === 1 && separatorLine !== undefined) || BLANK_LINE.test(content)) continue;
+    if (line !== (headerLine ?? line)) continue;
     if (++count > HEADER_LINES_MAX) break;
+    // The limit of the head may have cut the last line within a character.
+    if (headers.length === 0 && index + content.length < HEAD_BYTES - bomBytes) mustBeUtf8(content, line, name);
     const start = bomBytes + index;
-    const readings = (given === undefined ? DELIMITERS : [given]).map((delimiter): Reading => {
+    const readings = (given === undefined ? usual : [given]).map((delimiter): Reading => {
       const [, ...later] = content.split(delimiter);
-      const isSpaced = options.columns === undefined && later.length > 0 && later.every((name) => name.startsWith(' '));
-      const cells = firstRecord(head.subarray(start, HEAD_BYTES), { delimiter, isSpaced });
-      return { delimiter, isSpaced, start, line, hasTitle: count > 1, cells };
+      const isSpaced = columns === undefined && later.length > 0 && later.every((name) => name.startsWith(' '));
+      const dialect = { delimiter, isSpaced, hasQuotes };
+      const cells = firstRecord(head.subarray(start, HEAD_BYTES), dialect);
+      return { ...dialect, start, line, hasTitle: count > 1, cells };
     });
-    const { columns } = options;
     if (columns !== undefined) return firstRow(readings, columns.length, name);
     const header = widest(readings.filter((reading) => isHeader(reading, seen, options)));
     seen.push(...readings);
     // The lines after an open quote are the text of a cell.
-    if (headers.length > 0 && content.split('"').length % 2 === 0) break;
+    if (headers.length > 0 && hasQuotes !== false && content.split('"').length % 2 === 0) break;
     if (header !== undefined) headers.push(header);
   }
   if (headers.length > 0) {
     const header = headers.reduce((first, later) => (isTitle(first, later, seen) ? later : first));
     const row = readingBelow(header, seen);
-    return row !== undefined && namesKeyColumns(row, options) ? { ...header, rivalLine: row.line } : header;
+    if (row !== undefined && namesKeyColumns(row, options)) throw twoHeaders(header.line, row.line, name);
+    return header;
   }
-  if (seen.length === 0 && head.length < HEAD_BYTES) return undefined;
+  if (seen.length === 0 && head.length < HEAD_BYTES && headerLine === undefined) return undefined;
   const found = widest(seen);
   const wanted = listedNames(options.keyColumns ?? [DEFAULT_KEY_COLUMN]);
   const has = found === undefined ? '' : `; line ${found.line} has ${listedNames(found.cells)}`;
   throw new NokvError('NOKV_INVALID', `Cannot import ${name}: no header has the key column ${wanted}${has}`, {
-    hint: 'Name the column of the keys with --key-column. If the file has no header, name all its columns with --columns',
+    hint: /^\s*\{/.test(text)
+      ? 'The file is read as CSV. If it has lines of JSON, give --format jsonl'
+      : 'Name the column of the keys with --key-column. If the file has no header, name all its columns with --columns',
     details: { source: name },
+  });
+}
+
+/** In another charset, a header would seem to lack its key column. */
+function mustBeUtf8(content: string, line: number, source: string): void {
+  if (textOfCells([content]) !== undefined) return;
+  throw new NokvError('NOKV_INVALID', `Cannot import line ${line} of ${source}: ${NOT_UTF8}`, {
+    hint: 'Excel writes UTF-8 if you save the sheet as "CSV UTF-8"',
+    details: { source, line },
+  });
+}
+
+/** The first line may be a title that is as wide as its table, or the second line may be a row. */
+function twoHeaders(first: number, second: number, source: string): NokvError {
+  const message = `Cannot import ${source}: both line ${first} and line ${second} name the key column`;
+  return new NokvError('NOKV_INVALID', message, {
+    hint: `Give --header-line ${first} if line ${second} is a row, or --header-line ${second} if line ${first} is a title`,
+    details: { source, line: second },
   });
 }
 
@@ -149,7 +173,7 @@ function widest(readings: readonly Reading[]): Reading | undefined {
 function firstRecord(bytes: Buffer, dialect: Dialect): readonly string[] {
   try {
     const [cells = []] = parse(bytes, { ...parserOptions(dialect), to: 1 });
-    return new CellDecoder(false).decode(cells, 1) as readonly string[];
+    return textOfCells(cells) ?? cells;
   } catch {
     // The line has an unclosed quote under this delimiter.
     return [];

@@ -1,9 +1,14 @@
-/** Streams the records of a CSV file through csv-parse, and numbers their lines. The cells are Latin-1 (charset.ts). */
+/**
+ * Streams the records of a CSV file in UTF-8 through csv-parse, and numbers their lines. The parser returns the cells
+ * as Latin-1, which has one character for each byte, so that `textOfCells` can find invalid bytes.
+ */
 
+import { isUtf8 } from 'node:buffer';
 import { finished } from 'node:stream/promises';
 import { type Options, Parser } from 'csv-parse';
 import { NokvError } from '../../base/errors.js';
 import { KIB, MIB } from '../../base/limits.js';
+import { CHARSET_ADVICE } from '../../env/input-text.js';
 
 /**
  * The JSON line of such a record stays below LINE_BYTES_MAX, even if every byte needs an escape and occurs in both key
@@ -14,6 +19,11 @@ const RECORD_BYTES_MAX = 16 * MIB;
 const SLICE_BYTES = 64 * KIB;
 /** The parser holds back a few bytes, to see whether a quote or a line end continues. */
 const LOOKAHEAD_BYTES = 8;
+const NOT_ASCII = /[\x80-\xff]/;
+const LINE_BREAK = /[\r\n]/;
+
+export const NOT_UTF8 = `it is not valid UTF-8; ${CHARSET_ADVICE}`;
+export const QUOTES_ADVICE = 'if quotes are ordinary characters in this file, give --no-quotes';
 
 export interface CsvRecord {
   readonly cells: readonly string[];
@@ -29,16 +39,19 @@ export interface Dialect {
   readonly delimiter: string;
   /** True if a space after a delimiter belongs to the delimiter, as in files that are typed in an editor. */
   readonly isSpaced: boolean;
+  /** See `CsvOptions`. */
+  readonly hasQuotes: boolean | undefined;
 }
 
 /**
  * Quotes are relaxed so that an unquoted cell may contain one, as in 5" disk. `hasBrokenQuotes` finds the other cases
  * that this admits.
  */
-export function parserOptions({ delimiter, isSpaced }: Dialect): Options {
+export function parserOptions({ delimiter, isSpaced, hasQuotes }: Dialect): Options {
   return {
     delimiter: isSpaced ? [`${delimiter} `, delimiter] : delimiter,
     encoding: 'latin1',
+    quote: hasQuotes === false ? null : '"',
     record_delimiter: ['\r\n', '\n', '\r'],
     relax_column_count: true,
     relax_quotes: true,
@@ -48,7 +61,8 @@ export function parserOptions({ delimiter, isSpaced }: Dialect): Options {
 /**
  * Yields the records in non-empty batches. An empty line is a record with one empty cell. `firstLine` is the line at
  * which `chunks` begin.
- * @throws NokvError NOKV_INVALID for an unclosed quote or a record that is too long, after the records that precede it
+ * @throws NokvError NOKV_INVALID for an unclosed quote, a quote that may hide rows, or a record that is too long, after
+ * the records that precede it
  */
 export async function* readRecords(
   chunks: AsyncIterable<Uint8Array>,
@@ -61,8 +75,9 @@ export async function* readRecords(
   // The records are collected here, because a stream discards those that it has buffered when it fails.
   const onRecord = (parsed: unknown): null => {
     const { record, raw } = parsed as { record: string[]; raw: string };
-    const isQuoted = raw.includes('"');
+    const isQuoted = dialect.hasQuotes !== false && raw.includes('"');
     const lines = 1 + (isQuoted ? lineBreaksIn(record) : 0);
+    if (lines > 1 && mayHideRows(record, dialect)) throw new HiddenRows(line + lines - 1);
     records.push({
       cells: record,
       line,
@@ -84,7 +99,7 @@ export async function* readRecords(
       const error = await new Promise((resolve) => parser.write(slice, resolve));
       openBytes = records.length > 0 ? 0 : openBytes + slice.length;
       if (records.length > 0) yield records.splice(0);
-      if (error instanceof Error) throw unparsable(name, line, reasonOf(error));
+      if (error instanceof Error) throw errorOf(name, line, error);
       if (openBytes > RECORD_BYTES_MAX + LOOKAHEAD_BYTES) {
         throw unparsable(name, line, `its record exceeds ${RECORD_BYTES_MAX / MIB} MiB, or a quote is not closed`);
       }
@@ -93,7 +108,33 @@ export async function* readRecords(
   parser.end();
   const error = await ended;
   if (records.length > 0) yield records;
-  if (error instanceof Error) throw unparsable(name, line, reasonOf(error));
+  if (error instanceof Error) throw errorOf(name, line, error);
+}
+
+/** Returns the text of the cells of a record, or undefined if they are not UTF-8. */
+export function textOfCells(cells: readonly string[]): readonly string[] | undefined {
+  if (!cells.some((cell) => NOT_ASCII.test(cell))) return cells;
+  const bytes = cells.map((cell) => Buffer.from(cell, 'latin1'));
+  return bytes.every((cell) => isUtf8(cell)) ? bytes.map((cell) => cell.toString()) : undefined;
+}
+
+/**
+ * Spreadsheets quote the cells of tab-separated files, but database clients do not. In their files, a cell that begins
+ * with a quote would swallow all rows up to the next quote, and with them their tabs, unless there is only one column.
+ */
+function mayHideRows(cells: readonly string[], { delimiter, hasQuotes }: Dialect): boolean {
+  if (delimiter !== '\t' || hasQuotes !== undefined) return false;
+  return cells.length === 1 || cells.some((cell) => cell.includes('\t') && LINE_BREAK.test(cell));
+}
+
+/** Stops the parser at a record for which `mayHideRows` is true. */
+class HiddenRows extends Error {
+  readonly lastLine: number;
+
+  constructor(lastLine: number) {
+    super('a quote may hide rows');
+    this.lastLine = lastLine;
+  }
 }
 
 /** The parser's own line count cannot be used, because it counts a quoted CRLF twice. */
@@ -111,8 +152,16 @@ function hasBrokenQuotes(cells: readonly string[], raw: string): boolean {
   return cells.some((cell) => /^ *"/.test(cell) && !raw.includes(`"${cell.replaceAll('"', '""')}"`));
 }
 
-function reasonOf(error: Error): string {
-  return 'code' in error && error.code === 'CSV_QUOTE_NOT_CLOSED' ? 'a quote is not closed' : error.message;
+function errorOf(source: string, line: number, error: Error): NokvError {
+  if (error instanceof HiddenRows) {
+    const reason = `a quote joins it with the lines up to ${error.lastLine}, which may be rows of their own`;
+    return new NokvError('NOKV_INVALID', `Cannot import line ${line} of ${source}: ${reason}`, {
+      hint: `Give --quotes if the cell has line breaks; ${QUOTES_ADVICE}`,
+      details: { source, line },
+    });
+  }
+  const isOpen = 'code' in error && error.code === 'CSV_QUOTE_NOT_CLOSED';
+  return unparsable(source, line, isOpen ? `a quote is not closed; ${QUOTES_ADVICE}` : error.message);
 }
 
 function unparsable(source: string, line: number, reason: string): NokvError {

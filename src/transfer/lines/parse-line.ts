@@ -1,6 +1,7 @@
 /** Parses one line of a JSON Lines file into a row. Both import and the table builder use it. */
 
 import { isUtf8 } from 'node:buffer';
+import { CHARSET_ADVICE } from '../../env/input-text.js';
 import type { LineReader } from './line-reader.js';
 import { type JsonParts, parseRow, TRAILER } from './row-line.js';
 
@@ -14,7 +15,7 @@ export function parseLine(reader: LineReader, parts?: JsonParts, parse = parseRo
   let text = reader.bytes.toString('utf8', reader.start, reader.end);
   // Decoding replaces invalid UTF-8, which would silently change the row's bytes.
   if (text.includes(REPLACEMENT) && !isUtf8(reader.bytes.subarray(reader.start, reader.end))) {
-    return { problem: 'it is not valid UTF-8; give bytes as key_base64 and value_base64' };
+    return { problem: `it is not valid UTF-8; give bytes as key_base64 and value_base64, ${CHARSET_ADVICE}` };
   }
   if (reader.line === 1 && text.startsWith(BYTE_ORDER_MARK)) text = text.slice(1);
   if (text.trim() === '') return TRAILER;

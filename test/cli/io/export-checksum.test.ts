@@ -41,7 +41,7 @@ it('accepts the rows of an export however both files were saved', async () => {
   const pretty = JSON.stringify(JSON.parse(readFileSync(`${path}.checksum`, 'utf8')), null, 2);
   writeFileSync(`${path}.checksum`, Buffer.from(`\uFEFF${pretty}`, 'utf16le'));
   await check(path, `\uFEFF${TEXT.replaceAll('\n', '\r\n\r\n')}`);
-  await check(path, Buffer.from(TEXT.trim(), 'utf16le'));
+  await check(path, Buffer.from(`\uFEFF${TEXT.trim()}`, 'utf16le'));
   await check(path, TEXT.replace(LINES[0]!, '{ "value": "\\u00e9", "key": "a" }'));
   // The re-saved checksum is still enforced, so the files above were accepted because they match it.
   await expect(check(path, TEXT.replace('é', 'e'))).rejects.toThrow('its rows differ');

@@ -81,8 +81,7 @@ it.each<[string, string | Buffer]>([
   ['UTF-8', PLAIN],
   ['a byte order mark', `\uFEFF${PLAIN}`],
   ['UTF-16 and tabs', Buffer.from(`\uFEFF${withEnds('\r\n').replaceAll(',', '\t')}`, 'utf16le')],
-  ['big-endian UTF-16 without a mark', Buffer.from(PLAIN, 'utf16le').swap16()],
-  ['Windows-1252', Buffer.from(PLAIN.replace('€', '\x80'), 'latin1')],
+  ['big-endian UTF-16', Buffer.from(`\uFEFF${PLAIN}`, 'utf16le').swap16()],
   ['semicolons', PLAIN.replaceAll(',', ';')],
   ['a space after each comma', PLAIN.replaceAll(',', ', ')],
   ['a sep= line', `\uFEFFsep=~\r\n${PLAIN.replaceAll(',', '~')}`],
@@ -112,7 +111,7 @@ it('finds the delimiter by the key column, and never mistakes a row for the head
 it('keeps the header if a later line only looks like a wider one', async () => {
   expect((await imported('id,text\n1,"x\nid,a,b\n2,3,4"\n', BY_ID)).rows).toHaveLength(1);
   await expect(imported('id,n\na,1\nid,2,3\nb,4\n', BY_ID)).rejects.toThrow('line 3 of f');
-  expect((await imported(',id,n\n0,id,1\n1,b,2\n', BY_ID)).rows).toHaveLength(2);
+  expect((await imported(',id,n\n0,id,1\n1,b,2\n', { ...BY_ID, headerLine: 1 })).rows).toHaveLength(2);
 });
 
 it('keeps the header if the cells below it are lists that name the key column', async () => {
@@ -125,14 +124,18 @@ it('keeps the header if the cells below it are lists that name the key column', 
   expect((await imported('ID\nid;n\na;1\n', BY_ID)).rows).toEqual(['a {"id":"a","n":"1"}']);
 });
 
-it('warns if the first row could be the header below a title', async () => {
-  expect((await imported('Sorted by,id\nid,name\n1,a\n', BY_ID)).notes).toEqual([
-    expect.stringContaining('line 2 names the key column too'),
-  ]);
+it('refuses a file whose first row could be the header below a title', async () => {
+  const file = 'Sorted by,id\nid,name\n1,a\n';
+  await expect(imported(file, BY_ID)).rejects.toThrow('both line 1 and line 2 name the key column');
+  expect(await imported(file, { ...BY_ID, headerLine: 2 })).toMatchObject({
+    rows: ['1 {"id":"1","name":"a"}'],
+    notes: [],
+  });
+  await expect(imported(file, { ...BY_ID, headerLine: 9 })).rejects.toThrow('no header has the key column');
 });
 
 it('keeps a first row that has the name of the key column as a cell', async () => {
-  const { rows } = await imported('word,id\nid,7\nego,8\n', BY_ID);
+  const { rows } = await imported('word,id\nid,7\nego,8\n', { ...BY_ID, headerLine: 1 });
   expect(rows).toEqual(['7 {"word":"id","id":"7"}', '8 {"word":"ego","id":"8"}']);
 });
 
@@ -184,21 +187,27 @@ it('never cuts a cell at a decimal comma', async () => {
   await expect(imported('key,value,\na,1,5\n', {})).rejects.toThrow('text in column 3');
 });
 
-it('warns of a guessed charset, accepts a named one, and refuses a mixture', async () => {
-  const cyrillic = Buffer.from('key,value\na,\xe4\xe0\n', 'latin1');
-  expect((await imported(cyrillic, {})).notes).toEqual([expect.stringContaining('line 2 is not UTF-8')]);
-  expect(await imported(cyrillic, { charset: 'windows-1251' })).toMatchObject({
-    rows: ['a да'],
-    notes: [],
-  });
-  await expect(imported(Buffer.concat([cyrillic, Buffer.from('b,é')]), {})).rejects.toThrow(
-    'line 3 of f: it is UTF-8, but line 2 is not',
-  );
-  await expect(imported(cyrillic, { charset: 'utf8' })).rejects.toThrow('line 2 of f: it is not valid UTF-8');
-  await expect(imported(cyrillic, { charset: 'nope' })).rejects.toThrow('there is no charset');
-  const halved = Buffer.from('key,value\na,1\nb,\ud800x\n', 'utf16le');
+it('refuses text that is not in the encoding of its byte order mark, or else in UTF-8', async () => {
+  const advice = /line 2 of f: it is not valid UTF-8.*--charset windows-1252/;
+  await expect(imported(Buffer.from('key,value\na,\xe4\xe0\n', 'latin1'), {})).rejects.toThrow(advice);
+  await expect(imported(Buffer.from('\ncl\xe9,n\na,1\n', 'latin1'), { keyColumns: ['clé'] })).rejects.toThrow(advice);
+  await expect(imported(Buffer.from('\n{"key":"\xe4","value":""}', 'latin1'), undefined)).rejects.toThrow(advice);
+  const halved = Buffer.from('\uFEFFkey,value\na,1\nb,\ud800x\n', 'utf16le');
   await expect(imported(halved, {}, { chunkBytes: 100 })).rejects.toThrow('line 3 of f: it is not valid utf-16le');
   await expect(imported('PK\x03\x04....', {})).rejects.toThrow('it is a workbook');
+});
+
+it('loses no row of a tab-separated file to a literal quote', async () => {
+  const file = 'key\tvalue\na\t"Best of\nb\tChair\nc\t27"\n';
+  for (const text of [file, file.replace('27"', '27" wide'), 'key\n"a\nb"\n']) {
+    await expect(imported(text, { delimiter: '\t' }, { isSkippingBad: true })).rejects.toThrow(
+      'line 2 of f: a quote joins it',
+    );
+  }
+  expect((await imported(file, { hasQuotes: false })).rows).toEqual(['a "Best of', 'b Chair', 'c 27"']);
+  expect((await imported(file, { hasQuotes: true })).rows).toEqual(['a Best of\nb\tChair\nc\t27']);
+  await expect(imported('key\tvalue\na\t"Best" of\n', {})).rejects.toThrow('--no-quotes');
+  await expect(imported('key\tvalue\na\t"Best of\n', {})).rejects.toThrow('--no-quotes');
 });
 
 it('gives columns their types, and makes tuples of key columns', async () => {

@@ -6,7 +6,7 @@
 import { crc32Of } from '../../../base/bytes/crc32.js';
 import { NokvError } from '../../../base/errors.js';
 import { parseObject } from '../../../base/files/json-file.js';
-import { decodeLoosely } from '../../../base/text/text.js';
+import { decodeText } from '../../../env/input-text.js';
 import type { RecoveryPlan } from './plan.js';
 
 const FORMAT = 'nokv-recovery-plan-1';
@@ -27,7 +27,7 @@ export function decodePlan(bytes: Uint8Array, file: string): RecoveryPlan {
       details: { file },
     });
   const notJson = (): Error => invalid('it is cut off, or is not JSON');
-  const { format, plan, checksum } = parseObject(decodeLoosely(bytes, file), notJson);
+  const { format, plan, checksum } = parseObject(decodeText(bytes, file), notJson);
   if (format !== FORMAT) throw invalid('it is not a plan of this release');
   if (!plan || checksum !== checksumOf(plan)) throw invalid('it has been edited');
   return plan as RecoveryPlan;

@@ -23,12 +23,7 @@ it.each([
   ['as it was written', Buffer.from(TEXT)],
   ['with a byte order mark and CRLF', Buffer.from(`\uFEFF${TEXT.replaceAll('\n', '\r\n')}`)],
   ['as UTF-16', Buffer.from(`\uFEFF${TEXT}`, 'utf16le')],
-  ['as UTF-16 without a byte order mark', Buffer.from(TEXT, 'utf16le')],
   ['as big-endian UTF-16', Buffer.from(`\uFEFF${TEXT}`, 'utf16le').swap16()],
-  [
-    'with an added field that is not UTF-8',
-    Buffer.concat([Buffer.from('{"note":"é",', 'latin1'), Buffer.from(TEXT.slice(1))]),
-  ],
   ['on one line', Buffer.from(JSON.stringify(JSON.parse(TEXT)))],
 ])('reads a plan %s', (_, bytes) => {
   expect(decodePlan(bytes, 'plan.json')).toEqual(PLAN);

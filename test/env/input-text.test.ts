@@ -2,7 +2,7 @@
 
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
-import { decodeText, textChunks } from '../../src/base/text/text.js';
+import { decodeText, textChunks } from '../../src/env/input-text.js';
 
 const LINES = ['{"a":1}', 'é 日本 😀', '', '\t x=y '];
 const LINE_ENDS = { LF: '\n', CRLF: '\r\n', CR: '\r' };
@@ -13,8 +13,6 @@ const ENCODINGS: Readonly<Record<string, (text: string) => Uint8Array>> = {
   'UTF-8 with a mark': (text) => Buffer.from(`\uFEFF${text}`),
   'UTF-16 little-endian': (text) => Buffer.from(`\uFEFF${text}`, 'utf16le'),
   'UTF-16 big-endian': (text) => utf16be(`\uFEFF${text}`),
-  'UTF-16 little-endian without a mark': (text) => Buffer.from(text, 'utf16le'),
-  'UTF-16 big-endian without a mark': (text) => utf16be(text),
 };
 
 async function* inChunks(bytes: Uint8Array, size: number): AsyncGenerator<Uint8Array, void, void> {
@@ -64,7 +62,10 @@ describe('textChunks', () => {
 describe('input that is not text', () => {
   it.each([
     ['compressed with gzip', gzipSync('{"key":"a","value":"b"}\n'), /compressed with gzip/],
-    ['half a character of UTF-16', Buffer.from([0xff, 0xfe, 0x61, 0, 0x62]), /not whole UTF-16/],
+    ['half a character of UTF-16', Buffer.from([0xff, 0xfe, 0x61, 0, 0x62]), /not (valid )?UTF-16LE/i],
+    ['UTF-16LE without a mark', Buffer.from('a=b\n', 'utf16le'), /UTF-16 without a byte order mark/],
+    ['UTF-16BE without a mark', utf16be('a=b\n'), /UTF-16 without a byte order mark/],
+    ['UTF-32', Buffer.from('fffe000061000000', 'hex'), /UTF-32/],
   ])('is refused by its name: %s', async (_what, bytes, message) => {
     const error = { code: 'NOKV_INVALID', message: expect.stringMatching(message) as unknown };
     expect(() => decodeText(bytes, 'x.txt')).toThrow(expect.objectContaining(error));
@@ -73,10 +74,7 @@ describe('input that is not text', () => {
     }
   });
 
-  it('is refused: bytes of another code page, but where it is known', () => {
-    const bytes = Buffer.from('caf\xe9\r', 'latin1');
-    expect(() => decodeText(bytes, 'x.txt')).toThrow(/not UTF-8/);
-    expect(decodeText(bytes, 'x.properties', true)).toBe('café\n');
-    expect(decodeText(Buffer.from('café'), 'x.properties', true)).toBe('café');
+  it('is refused at the first byte of another code page', () => {
+    expect(() => decodeText(Buffer.from('a\r\ncaf\xe9\r', 'latin1'), 'x.txt')).toThrow('not UTF-8 (line 2, column 4)');
   });
 });
