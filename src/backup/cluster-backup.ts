@@ -2,7 +2,7 @@
  * The record of a cluster's backup, which is version 2 of a backup record. See
  * docs/internals/formats/cluster-backup.md.
  *
- *   line 1       JSON: the version, the id, the snapshot, the cluster, the ranges and the totals
+ *   line 1       JSON: the version, the id, the snapshot, the cluster, its users, the ranges and the totals
  *   one a table  JSON: the table's name, keys, size, checksum and totals
  *   last line    CRC-32 of the lines above, as in version 1
  *
@@ -46,6 +46,12 @@ export interface BackupTable extends BackupTotals {
   readonly earliestExpiry: number;
 }
 
+/** The reasons why a backup has no access catalog. None of them is valid base64. */
+const WITHOUT_USERS = ['no-secret', 'no-users', 'not-readable'] as const;
+
+/** The encoded access catalog (auth/catalog-codec.ts), or the reason why the backup has none. */
+export type BackupUsers = Uint8Array | (typeof WITHOUT_USERS)[number];
+
 export interface ClusterBackupRecord extends BackupTotals {
   readonly id: number;
   /** The wall time of the snapshot, in milliseconds. Rows that had expired by then are not in the backup. */
@@ -60,6 +66,8 @@ export interface ClusterBackupRecord extends BackupTotals {
    * record none.
    */
   readonly nonce?: string | undefined;
+  /** The users and roles. Releases up to 0.10.0 record nothing, and ignore the field. */
+  readonly users?: BackupUsers | undefined;
   /**
    * The ranges that were read, in key order. They cover all keys without gaps, and follow the borders of the regions.
    */
@@ -85,10 +93,11 @@ export const tableBytesOf = ({ tables }: ClusterBackupRecord): number =>
 
 const textOf = (key: Uint8Array): string => Buffer.from(key).toString('base64');
 
-export function encodeClusterRecord({ ranges, tables, ...fields }: ClusterBackupRecord): Uint8Array {
+export function encodeClusterRecord({ ranges, tables, users, ...fields }: ClusterBackupRecord): Uint8Array {
   const head = {
     version: CLUSTER_RECORD_VERSION,
     ...fields,
+    users: users instanceof Uint8Array ? textOf(users) : users,
     ranges: ranges.map(({ start, end }) => [start && textOf(start), end && textOf(end)]),
   };
   const rest = tables.map((one) => ({ ...one, first: textOf(one.first), last: textOf(one.last) }));
@@ -128,6 +137,7 @@ function recordOf([first = '', ...lines]: readonly string[], file: string): Clus
     clusterId: head.string('clusterId'),
     identity: head.number('identity'),
     ...(head.has('nonce') ? { nonce: head.identity('nonce') } : {}),
+    ...(head.has('users') ? { users: usersOf(head.string('users')) } : {}),
     ranges: head.list('ranges', rangeOf),
     tables: lines.map((line) => tableOf(fieldsIn(line))),
     rows: head.number('rows'),
@@ -163,6 +173,8 @@ function boundOf(bound: unknown): Uint8Array | undefined {
 }
 
 const keyOf = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text, 'base64'));
+
+const usersOf = (text: string): BackupUsers => WITHOUT_USERS.find((one) => one === text) ?? keyOf(text);
 
 /** Returns the reason why a record cannot describe a whole backup, or undefined if it can. */
 function flawOf({ ranges, tables, rows, digest }: ClusterBackupRecord): string | undefined {

@@ -40,6 +40,7 @@ import {
   pinnedTo,
   type RecordHolder,
 } from '../rpc/messages/cluster-record.js';
+import { readUsers } from './backup-users.js';
 import { type Nonce, noncePut } from './follow/log-marker.js';
 import { PlainTargetGuard } from './plain-target-guard.js';
 import { patiently, readSnapshotTables, type SnapshotTablesOptions, type TableSink } from './snapshot-tables.js';
@@ -166,6 +167,7 @@ async function takeBackup(run: Run): Promise<ClusterBackupRecord> {
   try {
     await patiently(env, calls, options, () => witness.begin(hold.at.version));
     await options.onSnapshot?.(hold);
+    const users = await patiently(env, calls, options, () => readUsers(env, cluster));
     const tables: BackupTable[] = [];
     const storeTable = sinkOf(run, folder, tables);
     const sink: TableSink = async (family, table, signal) => {
@@ -182,7 +184,7 @@ async function takeBackup(run: Run): Promise<ClusterBackupRecord> {
     const source = { clusterId, identity: nodes.record.identity, ...evidence };
     const snapshot = { createdMs: Math.floor(hold.wallMs), timestamp: hold.at.version };
     tables.sort(compareTables);
-    record = { id: claim.nextId, ...snapshot, ...source, ranges, tables, ...sumOfTotals(tables) };
+    record = { id: claim.nextId, ...snapshot, ...source, users, ranges, tables, ...sumOfTotals(tables) };
     bytes = encodeClusterRecord(record);
     // A record that a restore would refuse must not be reported as a backup.
     decodeClusterRecord(bytes, locationOf(store, recordName(record.id)));

@@ -4,7 +4,6 @@
  */
 
 import type { ClusterBackupRecord } from '../backup/cluster-backup.js';
-import type { RestoredBackup } from '../backup/restore/restore-result.js';
 import { type TargetOptions, withTarget } from '../backup/target/target.js';
 import { withKeys } from '../base/encryption-keys/keys.js';
 import { type ClusterFlags, clusterOf, credentialsOf } from '../client/connect-to.js';
@@ -15,6 +14,7 @@ import {
   type AbandonOptions,
   abandonRestore,
   type ClusterRestoreOptions,
+  type RestoredCluster,
   restoreIntoCluster,
 } from './restore/restore-cluster.js';
 
@@ -35,7 +35,7 @@ export function restoreClusterAt(
   flags: ClusterFlags,
   target: string,
   options: ClusterRestoreOptions & TargetOptions,
-): Promise<RestoredBackup> {
+): Promise<RestoredCluster> {
   const env = createNodeEnv();
   return withTarget(env, target, options, (store) => restoreIntoCluster(env, clusterOf(flags), store, options));
 }

@@ -18,8 +18,8 @@ import { withoutUsers } from './logged-users.js';
 
 export interface ReplayOptions {
   /**
-   * If true, the changes include those of a workdir's users. They must never reach a cluster, which has users of its
-   * own.
+   * If true, the changes include those of the users. They must never be applied to a cluster as rows, because it
+   * keeps its users elsewhere.
    */
   readonly includesUsers?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;

@@ -4,6 +4,7 @@
  * See docs/internals/backups.md.
  */
 
+import type { ClusterBackupRecord } from '../../backup/cluster-backup.js';
 import {
   BATCH_BYTES,
   type ChangeBatch,
@@ -68,7 +69,7 @@ export interface ClusterSourceParts extends ReachedCluster {
   readonly sortBytes?: number | undefined;
   /** Returns the wall time of the newest state that the target can restore, if there is one. */
   restorableMs?(): number | undefined;
-  fullBackup(signal: AbortSignal): Promise<{ readonly timestamp: number }>;
+  fullBackup(signal: AbortSignal): Promise<Pick<ClusterBackupRecord, 'timestamp' | 'users'>>;
 }
 
 /** The state of a source between `begin` or `resume` and the next error. */
@@ -136,6 +137,8 @@ export class ClusterSource implements ChangeSource {
    * wrong.
    */
   #leadMs: number | undefined;
+  /** Only an administrator may read the users. Each full backup finds out whether that has changed. */
+  readonly #users = { isDenied: false };
   /** The calls of `fetchLatestMs` that wait for a round. */
   readonly #latestWaiters = new Set<(latestMs: number) => void>();
 
@@ -229,7 +232,8 @@ export class ClusterSource implements ChangeSource {
   }
 
   async fullBackup(signal: AbortSignal): Promise<void> {
-    const { timestamp } = await this.#parts.fullBackup(signal);
+    const { timestamp, users } = await this.#parts.fullBackup(signal);
+    this.#users.isDenied = users === 'not-readable';
     // A backup becomes the base of the log when the position has passed it, which no write may bring about in an idle
     // region.
     this.#snapshot = Math.max(this.#snapshot, timestamp);
@@ -360,6 +364,7 @@ export class ClusterSource implements ChangeSource {
       ...{ session: this.#parts.session, ranges: plan.ranges, resolvedTs: goal.timestamp, upTo },
       witness,
       nonces: [],
+      users: this.#users,
       resolveAgain: async () => (await this.#resolveTs(cursor, goal.timestamp, signal)).ranges,
     };
     yield* plan.isOrdered ? this.#ordered(cursor, reading) : unordered(cursor, reading);

@@ -9,6 +9,8 @@ import { hasCode, NokvError } from '../../base/errors.js';
 import { byStart, containsKey } from '../../base/key-range.js';
 import { MIB } from '../../base/limits.js';
 import { lowerBound } from '../../base/lower-bound.js';
+import { CATALOG_KEY } from '../../base/rows/catalog-key.js';
+import { FAMILY_SYSTEM } from '../../base/rows/family-bytes.js';
 import type { AdminSession } from '../../client/admin/admin-session.js';
 import { REDIS_EMPTY_KEY } from '../../engine/digest/empty-key.js';
 import { DATA_FAMILIES, FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
@@ -36,12 +38,15 @@ export interface RoundReading {
   readonly upTo: number;
   /** Receives the nonces of full backups, which are read like changes but are not yielded. */
   readonly nonces: Nonce[];
+  /** The reader sets `isDenied` when a store refuses the row of the users, and leaves that row out while it is set. */
+  readonly users: { isDenied: boolean };
   resolveAgain(): Promise<readonly ResolvedRange[]>;
 }
 
 interface Part extends HistoryPart {
   readonly address: string;
-  readonly isNonce?: boolean;
+  /** The key of a part that is a single row of the notes family. */
+  readonly row?: Uint8Array;
 }
 
 const STORES_AT_ONCE = 8;
@@ -58,7 +63,7 @@ const FAILURES_MAX = 20;
  */
 export async function* readRound(reading: RoundReading): AsyncGenerator<FamilyPage, void, void> {
   const { upTo } = reading;
-  let parts = reading.ranges.flatMap(partsOf);
+  let parts = reading.ranges.flatMap((range) => partsOf(range, reading));
   for (let failures = 0; parts.length > 0;) {
     const { requests, later } = nextRequests(parts);
     const responses = await Promise.allSettled(requests.map((some) => send(reading, some)));
@@ -76,8 +81,9 @@ export async function* readRound(reading: RoundReading): AsyncGenerator<FamilyPa
         }
         if (next !== undefined) unfinished.push({ ...part, end: cutAt ?? part.end, after: next });
         if (cutAt !== undefined) unfinished.push({ ...part, start: cutAt });
-        if (part.isNonce === true) collectNonces(rows, reading.nonces);
-        else if (rows.length > 0) yield { family: part.family, rows };
+        if (part.row === NONCE_KEY) collectNonces(rows, reading.nonces);
+        // The log has the users of a cluster in the same form as those of a workdir (backup/log/logged-users.ts).
+        else if (rows.length > 0) yield { family: isOfUsers(part) ? FAMILY_SYSTEM : part.family, rows };
       }
       unfinished.push(...some.slice(pages.length));
     }
@@ -85,6 +91,11 @@ export async function* readRound(reading: RoundReading): AsyncGenerator<FamilyPa
     parts = [...unfinished, ...later].filter(({ after }) => after.version <= upTo);
     failures = failure === undefined ? 0 : failures + 1;
     if (failure === undefined) continue;
+    if (hasCode(failure.reason, 'NOKV_DENIED') && parts.some(isOfUsers)) {
+      reading.users.isDenied = true;
+      parts = parts.filter((part) => !isOfUsers(part));
+      continue;
+    }
     if (failures >= FAILURES_MAX || hasCode(failure.reason, 'NOKV_HISTORY_GONE')) throw failure.reason;
     await reading.session.env.clock.sleep(RETRY_MS);
     const ranges = await reading.resolveAgain();
@@ -92,15 +103,17 @@ export async function* readRound(reading: RoundReading): AsyncGenerator<FamilyPa
   }
 }
 
-function partsOf(range: ChangedRange): Part[] {
+const isOfUsers = ({ row }: Part): boolean => row === CATALOG_KEY;
+
+function partsOf(range: ChangedRange, { users }: RoundReading): Part[] {
   const { address, regionId, term, start, end, above } = range;
   const common = { address, regionId, term, after: { version: above, key: undefined } };
   const parts = DATA_FAMILIES.map((family): Part => {
     return { ...common, family, start, end };
   });
-  for (const key of [REDIS_EMPTY_KEY, NONCE_KEY]) {
+  for (const key of [REDIS_EMPTY_KEY, NONCE_KEY, ...(users.isDenied ? [] : [CATALOG_KEY])]) {
     const row = { family: FAMILY_REPLICATED_SYSTEM, start: key, end: Uint8Array.of(...key, 0) };
-    if (containsKey(range, key)) parts.push({ ...common, ...row, isNonce: key === NONCE_KEY });
+    if (containsKey(range, key)) parts.push({ ...common, ...row, row: key });
   }
   return parts;
 }

@@ -16,6 +16,7 @@ import { NokvError } from '../../base/errors.js';
 import { FIRST_KEY, type RowRange } from '../../base/key-range.js';
 import { MIB } from '../../base/limits.js';
 import type { ObjectStore } from '../../base/object-store.js';
+import { CATALOG_KEY } from '../../base/rows/catalog-key.js';
 import type { Db } from '../../engine/db.js';
 import { ContentDigest } from '../../engine/digest/content-digest.js';
 import { digestText } from '../../engine/digest/row-digest.js';
@@ -51,7 +52,7 @@ export async function newCheckPath(env: Env, parent: string, identity: number): 
 }
 
 /**
- * Stages a backup in `directory`, passes its tables to `work`, and removes the directory.
+ * Stages a backup in `directory`, passes its tables and its encoded users to `work`, and removes the directory.
  * @throws (rejects) NokvError NOKV_INVALID for the backup of a cluster node; the errors of a restore into a workdir,
  * and of `work`
  */
@@ -61,7 +62,7 @@ export function withStagedTables<T>(
   record: BackupRecord,
   directory: string,
   meter: RestoreMeter,
-  work: (tables: readonly RestoreTable[]) => Promise<T>,
+  work: (tables: readonly RestoreTable[], users: Uint8Array | undefined) => Promise<T>,
 ): Promise<T> {
   return withStaging(env, directory, async () => {
     const workdir = env.fs.join(directory, 'workdir');
@@ -78,7 +79,7 @@ export function withStagedTables<T>(
           tables.push(table);
         }
       }
-      return await work(tables);
+      return await work(tables, db.get(CATALOG_KEY, { columnFamily: SYSTEM_FAMILY }));
     } finally {
       await db.close();
     }

@@ -7,8 +7,9 @@ import { clusterFlags } from '../../cli/flags/common-flags.js';
 export default class UserExport extends InspectingCommand<typeof UserExport> {
   static override summary = 'Save the users and roles of a cluster to a file.';
   static override description =
-    'Backups do not contain users or roles, so export them after each change. The file holds the salted password hashes, and only its ' +
-    'owner can read it. An existing file is replaced. See docs/operations/security.md.';
+    'A backup has the users and roles only if it was taken with the role admin or the secret. Otherwise export them after each change. ' +
+    'The file holds the salted password hashes, and only its owner can read it. An existing file is replaced. ' +
+    'See docs/operations/security.md.';
   static override examples = [
     '<%= config.bin %> user export users.json --cluster 127.0.0.1:20170 --secret-file nokv.secret',
     '<%= config.bin %> user export users.json --json',

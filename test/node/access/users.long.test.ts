@@ -288,7 +288,10 @@ it('a user who may read all keys can take and follow backups', async () => {
   await world.settled((await world.connectAs('app')).put('x/1', 'v'));
   const writtenMs = env.clock.nowMs();
   await world.until(() => (follower.stats().checkpointMs ?? 0) > writtenMs, 9_000);
-  expect(world.audit.of('audit: denied')).toEqual([]);
+  // Only an administrator may read the users, which the log and the full backup each try once.
+  const denied = world.audit.of('audit: denied').map(({ action }) => action);
+  expect([['get'], ['get', 'history']]).toContainEqual(denied.toSorted());
+  expect(follower.stats().lastError).toBeUndefined();
 });
 
 describe('a revocation', () => {
