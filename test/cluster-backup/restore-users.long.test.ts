@@ -4,6 +4,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { CATALOG_KEY, encodeCatalog } from '../../src/auth/catalog-codec.js';
 import * as edits from '../../src/auth/catalog-edits.js';
 import { EMPTY_CATALOG } from '../../src/auth/catalog.js';
+import { followBackup } from '../../src/backup/log/follow-database.js';
 import { openBorrowing } from '../../src/backup/restore/database-sink.js';
 import { isOwnName } from '../../src/backup/target/own-names.js';
 import { claimTarget, openTarget } from '../../src/backup/target/target.js';
@@ -167,7 +168,7 @@ describe('the backup of a workdir with users', () => {
     const db = await world.settled(openBorrowing(env, '/data', {}));
     await world.settled(db.put('a/1', 'row'));
     await world.settled(db.commit([systemPut(CATALOG_KEY, encodeCatalog(catalog))], 'disk'));
-    const follower = await world.settled(db.followBackup('/backups'));
+    const follower = await world.settled(followBackup(db.parts, '/backups'));
     await world.settled(follower.checkpoint());
     await world.settled(db.put('a/2', 'logged'));
     await world.settled(follower.stop());

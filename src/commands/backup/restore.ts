@@ -1,6 +1,5 @@
 import { custom, string } from '@oclif/core/flags';
 import { restoreBackup } from '../../backup/backups.js';
-import type { RestoredBackup } from '../../backup/restore/restore-result.js';
 import type { RestoreOptions } from '../../backup/restore/restore-workdir.js';
 import { NokvError, refineHint } from '../../base/errors.js';
 import { formatBytes, formatCountOf } from '../../base/text/units.js';
@@ -12,10 +11,14 @@ import { hasOnlyBackupKey } from '../../cli/flags/key-flags.js';
 import { rateLimitFlag } from '../../cli/flags/rate-flag.js';
 import { parseTime } from '../../cli/flags/time-flag.js';
 import { idFlag, type ReportedBackup, reportedBackup } from '../../cli/reports/backup-text.js';
+import { restoredUsersText } from '../../cli/reports/restored-users.js';
+import type { RestoredCluster } from '../../cluster-backup/restore/restore-cluster.js';
+import type { RestoredUsers } from '../../cluster-backup/restore/restore-users.js';
 
 interface RestoreReport extends ReportedBackup {
   at?: string;
   compared?: { rows: number; digest: string };
+  users?: RestoredUsers;
   was_restored?: true;
   warning?: string;
 }
@@ -31,8 +34,8 @@ export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
     'a backup, stop the process, move the old workdir aside, and restore into its place. Every file is checked, and a corrupt one ' +
     'stops the restore with status 6. A failed restore leaves nothing in a workdir. A cluster refuses all other clients until the ' +
     'restore has finished: run the same command again to continue, or give up with --abandon. Repeating a finished restore ' +
-    'into a cluster writes nothing: it reports what differs, and fails if most of the rows are gone. Users and roles are not ' +
-    'restored; see "nokv user import". See docs/operations/backups.md.';
+    'into a cluster writes nothing: it reports what differs, and fails if most of the rows are gone. A cluster that has a secret ' +
+    'and no users gets the users and roles of the backup. See docs/operations/backups.md.';
   static override examples = [
     '<%= config.bin %> backup restore --from /mnt/backups/shop --to ./data-restored',
     '<%= config.bin %> backup restore --from /mnt/backups/shop --id 12 --cluster 127.0.0.1:20170',
@@ -66,6 +69,12 @@ export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
       helpValue: 'DIR',
       default: '.',
     }),
+    users: toggle({
+      description: 'with --cluster, restore the users and roles too; a cluster without a secret cannot take them',
+      env: 'NOKV_RESTORE_USERS',
+      default: true,
+      allowNo: true,
+    }),
     abandon: toggle({
       description: 'with --cluster, delete the rows of an unfinished restore, and admit clients again',
       env: 'NOKV_RESTORE_ABANDON',
@@ -94,31 +103,24 @@ export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
       this.log(line);
     }
     if (restored.warning !== undefined) this.caution(restored.warning);
-    if (flags.to === undefined) await this.#noteMissingUsers();
-    else if (hasOnlyBackupKey()) this.note('the new workdir is not encrypted; --encryption-key-file would encrypt it');
+    if (report.users?.outcome === 'restored') this.log(restoredUsersText(report.users));
+    else if (report.users !== undefined) this.note(restoredUsersText(report.users));
+    if (flags.to !== undefined && hasOnlyBackupKey()) {
+      this.note('the new workdir is not encrypted; --encryption-key-file would encrypt it');
+    }
     return report;
   }
 
-  async #noteMissingUsers(): Promise<void> {
-    const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
-    // The rows are restored, so a failure here must not fail the command. A cluster without a secret refuses the call.
-    const catalog = await ClusterAdmin.fromFlags(this.flags)
-      .catalog()
-      .catch(() => undefined);
-    if (catalog !== undefined && catalog.users.length > 0) return;
-    this.note(
-      catalog === undefined
-        ? 'a backup contains no users or roles, so every client that can connect to this cluster reaches all keys; ' +
-            'if the source had users, start the nodes with a secret and run "nokv user import"'
-        : 'a backup contains no users or roles; if the source had users, run "nokv user import"',
-    );
-  }
-
-  async #restore(from: string, options: RestoreOptions): Promise<RestoredBackup> {
-    const { to, 'staging-dir': stagingDirectory } = this.flags;
+  async #restore(from: string, options: RestoreOptions): Promise<RestoredCluster> {
+    const { to, users, 'staging-dir': stagingDirectory } = this.flags;
+    if (to !== undefined && !users) {
+      throw new NokvError('NOKV_INVALID', 'Cannot use --no-users without --cluster', {
+        hint: 'Restore the workdir, and remove its users with "nokv user remove --workdir DIR"',
+      });
+    }
     if (to !== undefined) return restoreBackup(from, to, options);
     const { restoreClusterAt } = await import('../../cluster-backup/cluster-backups.js');
-    return restoreClusterAt(this.flags, from, { ...options, stagingDirectory });
+    return restoreClusterAt(this.flags, from, { ...options, users, stagingDirectory });
   }
 
   async #abandon(): Promise<{ abandoned: boolean }> {
@@ -140,11 +142,12 @@ export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
   }
 }
 
-function reportOf({ atMs, compared, wasRestored, warning, ...backup }: RestoredBackup): RestoreReport {
+function reportOf({ atMs, compared, wasRestored, warning, users, ...backup }: RestoredCluster): RestoreReport {
   return {
     ...reportedBackup(backup),
     ...(atMs === undefined ? {} : { at: new Date(atMs).toISOString() }),
     ...(compared === undefined ? {} : { compared }),
+    ...(users === undefined ? {} : { users }),
     ...(wasRestored === undefined ? {} : { was_restored: wasRestored }),
     ...(warning === undefined ? {} : { warning }),
   };
