@@ -25,7 +25,7 @@ export const MEMBER_BUGS: readonly KnownBug[] = [
   bug(
     'the owner welcomes a member before its earlier writes are visible',
     ['owner/member-server.ts', 'await queue.untilPlacedSynced().catch(() => undefined);', ''],
-    [...WRONG_RESULTS, 'watch'],
+    [...WRONG_RESULTS, 'watch', 'progress'],
   ),
   bug('the owner acknowledges a write before it has published the head', [
     'owner/publisher.ts',
