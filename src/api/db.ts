@@ -34,8 +34,8 @@ export class ByteDb extends EncodedDb {
    * write that was acknowledged before the call. Writes continue meanwhile, and a failure does not affect earlier
    * backups. See docs/operations/backups.md.
    *
-   * On the database's own disk, files are hard-linked unless `link` is false. Such a backup shares their corruption,
-   * and is lost with that disk.
+   * Files are copied, by a reflink where the file system has one. A backup on the database's own disk is lost with
+   * that disk.
    * @example
    * ```ts
    * await db.put('user:42', 'Ada');
@@ -45,7 +45,7 @@ export class ByteDb extends EncodedDb {
    * @throws NOKV_LOCKED if another backup or a prune is writing to the target.
    * @throws NOKV_MODE if the workdir belongs to a cluster.
    * @throws NOKV_CORRUPTION if a file of the database is corrupt.
-   * @throws NOKV_IO or NOKV_NO_SPACE if the target cannot be written.
+   * @throws NOKV_IO or NOKV_NO_SPACE if the target cannot be written, or the copy would take the database's reserve.
    */
   backup(directory: string, options?: BackupOptions): Promise<BackupResult> {
     return createBackup(this.parts, () => this.refresh(), directory, options, this.options.readOnly);

@@ -1,6 +1,7 @@
 /**
  * Puts the files of a pinned state into a backup target. Files that are already there are verified and shared, and the
- * others are linked, copied or uploaded.
+ * others are copied or uploaded. A stored file that is a hard link to the file of the database, as releases up to 0.10.0
+ * made them, is replaced by a copy.
  *
  * The active value-log segment grows from one backup to the next. The pieces that earlier backups have are compared
  * with it, and only the new tail is copied. Once the segment is sealed, it is stored as a whole.
@@ -11,7 +12,7 @@
  */
 
 import type { Env, FileAccess, Fs, FsFile, OpenMode } from '../base/env.js';
-import { ClosedError, CorruptionError } from '../base/errors.js';
+import { ClosedError, CorruptionError, hasCode } from '../base/errors.js';
 import { isForbidden } from '../base/files/file-access.js';
 import type { JobSteps } from '../base/files/job-steps.js';
 import { MIB } from '../base/limits.js';
@@ -22,6 +23,7 @@ import { checkValuesBehind } from '../engine/copy/value-check.js';
 import type { DbParts } from '../engine/parts.js';
 import type { TableMeta } from '../engine/table-meta.js';
 import { type StoredFile, storedName } from './format.js';
+import type { ReserveGuard } from './reserve-guard.js';
 import type { Destination, Transfer } from './target/destination.js';
 
 /** A table or segment that a backup needs. `part`: it is still written to. */
@@ -37,6 +39,7 @@ interface TakerOptions {
   readonly isQuick: boolean;
   /** The names of stored files that are known to be intact. */
   readonly verified: ReadonlySet<string>;
+  readonly guard: ReserveGuard;
   readonly bytesPerSecond: number | undefined;
   readonly signal: AbortSignal | undefined;
 }
@@ -59,6 +62,10 @@ export class FileTaker {
   readonly #mayLink: boolean;
   readonly #isQuick: boolean;
   readonly #verified: ReadonlySet<string>;
+  readonly #guard: ReserveGuard;
+  /** The bytes that the target lacks of each announced source that has not been taken yet, and their sum. */
+  readonly #awaited = new Map<Source, number>();
+  #awaitedBytes = 0;
   readonly #cancel: Int32Array<SharedArrayBuffer>;
   /**
    * The files of earlier backups, including interrupted ones. A key has several if a replacement got a different
@@ -75,14 +82,15 @@ export class FileTaker {
     parts: DbParts,
     backups: Destination,
     pinned: PinnedState,
-    { mayLink, isQuick, verified, bytesPerSecond, signal }: TakerOptions,
+    { mayLink, isQuick, verified, guard, bytesPerSecond, signal }: TakerOptions,
     cancel: Int32Array<SharedArrayBuffer>,
   ) {
     this.#parts = parts;
     this.#env = parts.env;
     this.#backups = backups;
     this.#pinned = pinned;
-    this.#mayLink = mayLink;
+    this.#mayLink = mayLink && backups.mayLink;
+    this.#guard = guard;
     this.#isQuick = isQuick;
     this.#verified = verified;
     this.#cancel = cancel;
@@ -134,13 +142,37 @@ export class FileTaker {
     return this.#backups.metaOf(stored, this.#transfer);
   }
 
+  /** Announces the files that `take` will get, so that a backup without room for them fails before its first copy. */
+  announce(sources: readonly Source[]): void {
+    for (const source of sources) {
+      const bytes = source.bytes - this.#storedBytesOf(source);
+      if (bytes > 0) this.#awaited.set(source, bytes);
+      this.#awaitedBytes += bytes;
+    }
+  }
+
+  /** Returns how much of a source the target seems to have, without reading any file. */
+  #storedBytesOf(source: Source): number {
+    if (source.kind !== 'part') {
+      return this.#knownAs(source).some((stored) => !this.#isHardLink(stored, source)) ? source.bytes : 0;
+    }
+    let end = 0;
+    for (let next = this.#pieceAt(source, 0); next !== undefined; next = this.#pieceAt(source, end)) end += next.bytes;
+    return end;
+  }
+
   /**
    * Adds a file to the backup. `onTransferred` gets the size of each step that is copied or verified.
-   * @throws CorruptionError if the file is corrupt; IoError, ClosedError
+   * @throws CorruptionError if the file is corrupt; NokvError NOKV_NO_SPACE; IoError, ClosedError
    */
   async take(source: Source, onTransferred?: (bytes: number) => void): Promise<void> {
     this.#onTransferred = onTransferred;
-    if (source.kind === 'part') return this.#takePieces(source);
+    await (source.kind === 'part' ? this.#takePieces(source) : this.#takeWhole(source));
+    this.#awaitedBytes -= this.#awaited.get(source) ?? 0;
+    this.#awaited.delete(source);
+  }
+
+  async #takeWhole(source: Source): Promise<void> {
     const known = this.#knownAs(source).filter(({ bytes }) => bytes === source.bytes);
     const torn = known.length === 0 ? await this.#tornPieceOf(source) : undefined;
     await this.#shareOrStore(torn === undefined ? known : [torn], source, 0);
@@ -161,9 +193,17 @@ export class FileTaker {
 
   async #shareOrStore(known: readonly StoredFile[], source: Source, start: number): Promise<void> {
     const sound = await this.#firstSound(known);
-    // A replacement is a copy: earlier backups must not come to depend on the files of the database.
-    if (sound === undefined) await this.#store(source, start, known.length === 0);
+    // The replacement of a corrupt file gets blocks of its own, so that earlier backups do not come to depend on
+    // those of the database.
+    if (sound === undefined) await this.#storeNew(source, start, known.length === 0);
+    else if (this.#isHardLink(sound, source)) await this.#store(source, start, true);
     else this.#share(sound);
+  }
+
+  /** True if a stored file and the file of the database are one file with two names. */
+  #isHardLink(stored: StoredFile, { path }: Source): boolean {
+    const id = this.#backups.hardLinkIdOf(stored);
+    return id !== undefined && this.#env.fs.stat(path)?.hardLinkId === id;
   }
 
   /** Returns the first intact copy of a file. If there is none, the caller must take the file from the database. */
@@ -202,7 +242,7 @@ export class FileTaker {
     for (const piece of shared) {
       await this.#shareOrStore([piece], { ...source, bytes: piece.start + piece.bytes }, piece.start);
     }
-    if (end < source.bytes) await this.#store(source, end);
+    if (end < source.bytes) await this.#storeNew(source, end, true);
   }
 
   /** The longest known piece of a segment that begins there. */
@@ -219,11 +259,16 @@ export class FileTaker {
     this.files.set(storedName(stored), stored);
   }
 
-  /** Links or copies a file from `start` on, and gives it its name. */
-  async #store(source: Source, start: number, isNew = true): Promise<void> {
+  async #storeNew(source: Source, start: number, mayLink: boolean): Promise<void> {
+    await this.#store(source, start, mayLink);
+    this.newFiles++;
+  }
+
+  /** Copies a file from `start` on, and gives it its name. */
+  async #store(source: Source, start: number, mayLink: boolean): Promise<void> {
     const { kind, fileNumber, identity } = source;
-    const job = { ...this.#jobOf(source, start), ...(isNew ? {} : { mayLink: false }) };
-    const { crc32, isLinked, soundBytes } = await this.#backups.prepare(job, fileNumber, this.#transfer);
+    const job = { ...this.#jobOf(source, start), ...(mayLink ? {} : { mayLink: false }) };
+    const { crc32, isLinked, soundBytes } = await this.#prepare(job, source);
     const isTorn = job.segment !== undefined && soundBytes < job.bytes;
     if (isTorn) {
       const { tables } = this.#pinned;
@@ -239,9 +284,22 @@ export class FileTaker {
     };
     await this.#backups.keep(job, stored, this.#transfer);
     this.#share(stored);
-    this.newFiles++;
     if (isLinked) this.linkedBytes += job.bytes;
     else this.copiedBytes += job.bytes;
+  }
+
+  /** A reflink takes no space, so it is tried even if a copy would take the reserve of the database. */
+  async #prepare(job: BackupFileJob, source: Source): Promise<BackupFileResult> {
+    // A piece is always copied, which does not show that the other files will be.
+    const isLikeOthers = source.kind !== 'part' && this.#awaited.has(source);
+    const refusal = await this.#guard(isLikeOthers ? this.#awaitedBytes : job.bytes);
+    if (refusal === undefined) return this.#backups.prepare(job, source.fileNumber, this.#transfer);
+    if (!job.mayLink) throw refusal;
+    return this.#backups
+      .prepare({ ...job, mustLink: true }, source.fileNumber, this.#transfer)
+      .catch((error: unknown) => {
+        throw hasCode(error, 'NOKV_NO_SPACE') ? refusal : error;
+      });
   }
 
   #jobOf(source: Source, start: number): BackupFileJob {
@@ -275,7 +333,7 @@ export class FileTaker {
       const open = fileNumber === undefined ? fs : withOpenFile(fs, job, () => this.#pinned.fileOf(fileNumber));
       return await this.inSteps(backupFileSteps(job, open));
     } catch (error) {
-      // The linked path may name a different file by now. Retry by copying, which reads the open file.
+      // A reflink goes by the path, which may name a different file by now. Retry by copying, which reads the open file.
       if (!job.mayLink || !(error instanceof CorruptionError)) throw error;
       return this.#run({ ...job, mayLink: false }, fileNumber);
     }
@@ -341,9 +399,7 @@ function withOpenFile(fs: Fs, { from, to }: BackupFileJob, fileOf: () => FsFile)
   };
   return {
     open,
-    link: (a, b) => {
-      fs.link(a, b);
-    },
+    reflink: (a, b, limit) => fs.reflink?.(a, b, limit) ?? false,
     remove: (path) => {
       fs.remove(path);
     },

@@ -186,7 +186,7 @@ function withEntryOfRoot(path: string, flags: number, work: (descriptor: number,
 }
 
 /** Returns a path that leads to the open file itself, whatever has happened to its name. Only Linux has such paths. */
-function linkTo(descriptor: number): string {
+export function linkTo(descriptor: number): string {
   return `/proc/self/fd/${descriptor}`;
 }
 

@@ -33,6 +33,7 @@ import { isFileAt, OPEN_FILES_HOLD_NAMES, retryWhileInUse } from './platform/fil
 import { IS_DISK_KNOWN } from './platform/locks.js';
 import { closeLater } from './pooled-calls.js';
 import { realPathOf } from './real-path.js';
+import { reflink } from './reflink.js';
 import { errnoOf, toIoError } from './system-error.js';
 
 export interface NodeFsOptions {
@@ -174,7 +175,8 @@ export class NodeFs implements Fs {
       if (found === undefined) return undefined;
       const isDirectory = found.isDirectory();
       const bytes = isDirectory ? 0 : found.size;
-      return { bytes, isDirectory, isFile: found.isFile(), modifiedMs: found.mtimeMs };
+      const stat = { bytes, isDirectory, isFile: found.isFile(), modifiedMs: found.mtimeMs };
+      return stat.isFile && found.nlink > 1 ? { hardLinkId: `${found.dev}:${found.ino}`, ...stat } : stat;
     } catch (error) {
       const errno = errnoOf(error);
       // A symlink loop counts as a missing file.
@@ -222,6 +224,16 @@ export class NodeFs implements Fs {
       linkSync(from, to);
     } catch (error) {
       throw toIoError('link', from, error);
+    }
+  }
+
+  reflink(from: string, to: string, limit?: FileAccess): boolean {
+    this.#mustLeadTo(to, 'open');
+    this.#mustHold(to);
+    try {
+      return reflink(from, to, limit);
+    } catch (error) {
+      throw toIoError('open', to, error);
     }
   }
 

@@ -162,10 +162,6 @@ describe('a directory of backups', () => {
     await db.backup(BACKUPS, { link: false });
     const [name = ''] = env.fs.list(`${BACKUPS}/files`);
     const file = `${BACKUPS}/files/${name}`;
-    const copy = env.fs.readFile(file);
-    // The file is a hard link, so corrupting it in place would corrupt the database too.
-    env.fs.remove(file);
-    createFile(env.fs, file, copy);
     flip(env.fs, file, 100, 1);
     const { isSound, damage } = await verifyWith(env, BACKUPS);
     expect(isSound).toBe(false);

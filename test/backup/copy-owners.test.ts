@@ -76,13 +76,11 @@ describe.runIf(hasOptional('root', process.getuid?.() === 0))('root', () => {
     const file = await OutputFile.create(at('rows'), limitOfWorkdir(env.fs, at('db')));
     await commitExport(file, at('rows'), 0).finally(() => file.dispose());
     const copies = ['used', 'tables', 'log', 'restored', 'replayed', 'repaired', 'rows', 'rows.checksum'];
-    // A follower links the files that root itself has added to the workdir.
-    const isOwnFile = (path: string): boolean => lstatSync(path).isDirectory() || lstatSync(path).nlink === 1;
-    const paths = copies.flatMap((name) => treeOf(at(name))).filter(isOwnFile);
+    const paths = copies.flatMap((name) => treeOf(at(name)));
     expect(paths.filter((path) => !isOfService(path))).toEqual([]);
   });
 
-  it("makes no hard link in a third user's folder", async () => {
+  it("makes no reflink in a third user's folder", async () => {
     const { db, at } = await serviceWorkdir();
     await db.backup(at('backups'));
     chownSync(at('backups/files'), 4321, 4321);
@@ -92,7 +90,7 @@ describe.runIf(hasOptional('root', process.getuid?.() === 0))('root', () => {
     await db.close();
   });
 
-  it("makes no hard link in a third user's target, whose owner may get the folder later", async () => {
+  it("makes no reflink in a third user's target, whose owner may get the folder later", async () => {
     const { db, at } = await serviceWorkdir();
     mkdirSync(at('backups'));
     chownSync(at('backups'), 4321, 4321);

@@ -88,7 +88,7 @@ describe.runIf(hasPosix())('the copies of a private workdir', () => {
     const { env, db, at } = await workdirWith(0o700);
     const copies = ['linked', 'copied', 'log', 'tables', 'restored', 'replayed', 'repaired'];
     if (exist) for (const name of copies) mkdirSync(at(name));
-    expect((await db.backup(at('linked'))).linkedBytes).toBeGreaterThan(0);
+    await db.backup(at('linked'));
     await db.backup(at('copied'), { link: false });
     await db.exportTables({}, at('tables'));
     await (await db.followBackup(at('log'))).checkpoint();
@@ -122,7 +122,7 @@ describe.runIf(hasPosix())('the copies of a private workdir', () => {
     expect([...readable]).toEqual([]);
   });
 
-  it('close the folder of hard links that an earlier backup has left open', async () => {
+  it('close the folder of files that an earlier backup has left open', async () => {
     const { db, at } = await workdirWith(0o755);
     await db.backup(at('backups'));
     mkdirSync(at('ordinary'));

@@ -12,12 +12,12 @@ import { BACKUPS, openOn, restoredRows, rowsOf } from './backup-fixture.js';
 const LARGE = { memtableBytes: 1 << 20, valueLogFileBytes: 65_536 };
 
 /** A database with one backup, and the path of a file in that backup. */
-async function backedUp(kind: string, { link = false, readOnly = false, inMemory = false } = {}) {
+async function backedUp(kind: string, { readOnly = false, inMemory = false } = {}) {
   const writer = await openOn(undefined, 1, LARGE);
   for (let i = 0; i < 90; i++) await writer.db.put(`k${i}`, `${i}.`.repeat(400));
   if (!inMemory) await writer.db.compact();
   const { db, env } = readOnly ? await openOn(writer.env.fs, 2, { ...LARGE, readOnly }) : writer;
-  await db.backup(BACKUPS, { link });
+  await db.backup(BACKUPS);
   const name = env.fs.list(`${BACKUPS}/files`).find((one) => one.endsWith(kind));
   return { db, env, file: `${BACKUPS}/files/${String(name)}` };
 }
@@ -59,17 +59,6 @@ it('replaces a file that cannot be read', async () => {
   });
   expect(await db.backup(BACKUPS)).toMatchObject({ replacedFiles: 1 });
   await db.put('still', 'writable');
-});
-
-it.each(['sst', 'vlog'])('names the database if a linked .%s file is corrupt', async (kind) => {
-  const { db, env, file } = await backedUp(kind, { link: true });
-  flip(env.fs, file, 100, 1);
-  await expect(db.backup(BACKUPS)).rejects.toMatchObject({
-    code: 'NOKV_CORRUPTION',
-    file: expect.stringMatching(/^\/db\//) as string,
-  });
-  expect(listWith(env, BACKUPS)).toHaveLength(1);
-  expect(env.fs.stat(file)).toBeDefined();
 });
 
 it('does not read shared files with quick', async () => {

@@ -95,7 +95,7 @@ export const LIBRARY_STEPS = [
     },
   },
   {
-    name: 'library: backs up with hard links',
+    name: 'library: backs up with reflinks where it can',
     isShort: true,
     run: ({ open }) => backUpAndRestore(open, 'db'),
   },

@@ -1,6 +1,6 @@
 /**
  * The destination of a workdir's backup in a plain directory. A DirectoryStore locks the directory and publishes the
- * records. The files of the database bypass the store, because a thread of its disk hard-links or copies them.
+ * records. The files of the database bypass the store, because a thread of its disk copies them.
  *
  * A backup exists once its record has been renamed into place, and all its files are durable before that. A file is
  * deleted when no record names it, but nothing is deleted while any record is unreadable.
@@ -13,7 +13,7 @@ import { CorruptionError, IoError } from '../../base/errors.js';
 import { isForbidden } from '../../base/files/file-access.js';
 import { MIB } from '../../base/limits.js';
 import type { ObjectStore, StoredObject, TargetLock } from '../../base/object-store.js';
-import type { BackupFileJob, BackupFileResult } from '../../engine/copy/file-copy.js';
+import { type BackupFileJob, type BackupFileResult, mustHaveRoomToCopy } from '../../engine/copy/file-copy.js';
 import { BACKUPS_NAME } from '../../engine/files/file-names.js';
 import type { VersionEdit } from '../../engine/manifest/version-edit.js';
 import type { TableMeta } from '../../engine/table-meta.js';
@@ -68,6 +68,8 @@ function idsAmong(names: readonly string[]): number[] {
 export class BackupDirectory implements Destination {
   readonly scratch = new ScratchTables();
   wasCutOff = false;
+  /** A reflink has the mode of the database's file for a moment, so only the folder can keep it private. */
+  mayLink = true;
   readonly #env: Env;
   /** The target as the caller has opened it, and the store behind it. */
   readonly #target: ObjectStore;
@@ -78,8 +80,8 @@ export class BackupDirectory implements Destination {
   readonly #files: string;
   #stored: StoredFile[] = [];
   #nextId = 1;
-  /** A hard link has the mode of the database's file, so only the folder can keep it private. */
-  #mayLink = true;
+  /** The `hardLinkId` of each file in `files/` that has one. */
+  readonly #hardLinkIds = new Map<string, string>();
   /** The paths of the files that `keep` created. */
   #created: string[] = [];
 
@@ -116,11 +118,14 @@ export class BackupDirectory implements Destination {
     await markTarget(this.#target, this.#lock, signal);
     const top = await this.#withoutTemporary('');
     await disk.call(signal, 'makeDirectory', this.#files, undefined);
-    if (limit !== undefined) this.#mayLink = await disk.call(signal, 'restrict', this.#files, limit);
+    if (limit !== undefined) this.mayLink = await disk.call(signal, 'restrict', this.#files, limit);
     this.#stored = (await this.#withoutTemporary(FILES_FOLDER)).flatMap(({ name, bytes }) => {
       const stored = parseStoredName(name.slice(FILES_FOLDER.length));
       return stored?.bytes === bytes ? [stored] : [];
     });
+    for (const { name, hardLinkId } of await disk.call(signal, 'entries', this.#files)) {
+      if (hardLinkId !== undefined) this.#hardLinkIds.set(name, hardLinkId);
+    }
     const names = await disk.call(signal, 'list', store.directory);
     this.#nextId = 1 + (idsAmong(names).at(-1) ?? 0);
     this.wasCutOff = top.some(({ name }) => name === UNFINISHED_NAME);
@@ -148,6 +153,10 @@ export class BackupDirectory implements Destination {
     return this.#stored;
   }
 
+  hardLinkIdOf(stored: StoredFile): string | undefined {
+    return this.#hardLinkIds.get(storedName(stored));
+  }
+
   pathOf(name: string): string {
     return this.#env.fs.join(this.#files, name);
   }
@@ -172,7 +181,7 @@ export class BackupDirectory implements Destination {
   }
 
   async prepare(given: BackupFileJob, fileNumber: number, transfer: Transfer): Promise<BackupFileResult> {
-    const job = { ...given, limit: this.#store.limit, mayLink: given.mayLink && this.#mayLink };
+    const job = { ...given, limit: this.#store.limit };
     const result = await this.#take(job, fileNumber, transfer);
     await transfer.pace(job.bytes);
     return result;
@@ -195,6 +204,7 @@ export class BackupDirectory implements Destination {
       const isGone = error instanceof IoError && error.errno === 'ENOENT';
       if (!isGone && !(error instanceof CorruptionError)) throw error;
     }
+    mustHaveRoomToCopy(job);
     const copiedCrc32 = await this.#copyOpenFile(job, fileNumber, transfer);
     return this.#run({ ...job, mayLink: false, copiedCrc32 }, transfer);
   }
@@ -225,12 +235,12 @@ export class BackupDirectory implements Destination {
   }
 
   /**
-   * A corrupt file is replaced by a rename, never overwritten, because it may be a hard link to a file of the database.
+   * A file is replaced by a rename, never overwritten. Releases up to 0.10.0 made hard links to the database's files.
    */
   async keep(job: BackupFileJob, stored: StoredFile): Promise<void> {
     const path = this.pathOf(storedName(stored));
     const isNew = (await this.#disk.call(this.#signal, 'stat', path)) === undefined;
-    await this.#disk.call(this.#signal, 'rename', job.to as string, path);
+    await this.#disk.call(this.#signal, isNew ? 'rename' : 'replace', job.to as string, path);
     if (isNew) this.#created.push(path);
   }
 

@@ -1,6 +1,6 @@
 /**
  * The locked target to which a workdir is being backed up. A plain directory (backup-directory.ts) takes files by a
- * hard link or a copy in a worker thread. Any other target (object-destination.ts) takes them by an upload. File names
+ * reflink or a copy in a worker thread. Any other target (object-destination.ts) takes them by an upload. File names
  * are those in `files/`.
  */
 
@@ -39,12 +39,16 @@ export interface Transfer {
 export interface Destination {
   /** True if an earlier run may have been interrupted, so there may be unreferenced files. */
   readonly wasCutOff: boolean;
+  /** True if `prepare` may take a file by a reflink. */
+  readonly mayLink: boolean;
   /** Takes the tables that are written from memtables, under a temporary name. */
   readonly scratch: Pick<Fs, 'open' | 'remove'>;
   /** Returns the path or URL of a file. */
   pathOf(name: string): string;
   /** Returns the files of earlier backups whose length matches their name. */
   stored(): StoredFile[];
+  /** Returns `FileStat.hardLinkId` of a stored file. */
+  hardLinkIdOf(stored: StoredFile): string | undefined;
   /** Reads a stored file, and returns true if its checksum is right. */
   isSound(stored: StoredFile, transfer: Transfer): Promise<boolean>;
   /** Returns the description of a stored table. */

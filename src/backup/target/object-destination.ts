@@ -33,6 +33,7 @@ import { claimTarget, locationOf, type TargetClaim } from './target.js';
 export class ObjectDestination implements Destination {
   /** The listing shows unreferenced files at no extra cost, so there is no marker for an interrupted run. */
   readonly wasCutOff = true;
+  readonly mayLink = false;
   readonly scratch = new ScratchTables();
   readonly #env: Env;
   readonly #store: ObjectStore;
@@ -75,6 +76,11 @@ export class ObjectDestination implements Destination {
       const stored = parseStoredName(name);
       return stored?.bytes === bytes ? [stored] : [];
     });
+  }
+
+  /** No release has made hard links in such a target. */
+  hardLinkIdOf(): undefined {
+    return undefined;
   }
 
   async isSound(stored: StoredFile, transfer: Transfer): Promise<boolean> {

@@ -2,7 +2,7 @@
  * Hard links, which some file systems lack and some permissions forbid. Every caller needs a way to do without them.
  */
 
-import type { Fs, FsFile, OpenMode } from '../env.js';
+import type { Fs, FsFile } from '../env.js';
 import { IoError } from '../errors.js';
 import { copyInSteps } from './copy-file.js';
 import type { Syncable, SyncSteps } from './sync-steps.js';
@@ -19,32 +19,25 @@ export function isLinkRefused(errno: string | undefined): boolean {
 }
 
 /**
- * Syncs a file through a link that the caller has just created, in the first of `modes` that is allowed. A file cannot
- * be updated if it is read-only, belongs to another user or is reserved by another program, and Windows syncs no file
- * in read mode. If every mode is refused, this function removes the link and returns false, and the caller must
- * copy. @throws IoError
+ * Syncs a file through a link that the caller has just created. Windows syncs only a file that is open for writing, and
+ * that is refused if the file is read-only, belongs to another user or is reserved by another program. This function
+ * then removes the link and returns false, and the caller must copy. @throws IoError
  */
-export function* syncOrRemoveLinkSteps(
-  fs: Pick<Fs, 'open' | 'remove'>,
-  link: string,
-  modes: readonly OpenMode[],
-): SyncSteps<boolean> {
-  for (const mode of modes) {
-    let file: FsFile | undefined;
-    try {
-      file = fs.open(link, mode);
-      yield file;
-      return true;
-    } catch (error) {
-      const isRefusal = error instanceof IoError && (isLinkRefused(error.errno) || error.errno === 'EBUSY');
-      // The failed sync of a writable file may have lost data, which a second sync would not report.
-      if (!isRefusal || (file !== undefined && mode !== 'read')) throw error;
-    } finally {
-      file?.close();
-    }
+export function* syncOrRemoveLinkSteps(fs: Pick<Fs, 'open' | 'remove'>, link: string): SyncSteps<boolean> {
+  let file: FsFile;
+  try {
+    file = fs.open(link, 'update');
+  } catch (error) {
+    if (!(error instanceof IoError && (isLinkRefused(error.errno) || error.errno === 'EBUSY'))) throw error;
+    fs.remove(link);
+    return false;
   }
-  fs.remove(link);
-  return false;
+  try {
+    yield file;
+    return true;
+  } finally {
+    file.close();
+  }
 }
 
 /**

@@ -6,7 +6,7 @@
 
 import type { DirectoryCall, DirectoryLock, FileAccess, FileStat, Fs } from '../../base/env.js';
 import { IoError, LockedError } from '../../base/errors.js';
-import { isSharedBeyond, restrictAccess } from '../../base/files/file-access.js';
+import { isForbidden, isSharedBeyond, restrictAccess } from '../../base/files/file-access.js';
 import { withBlockingSyncs } from '../../base/files/job-steps.js';
 import { isStrayName } from '../../base/files/stray-names.js';
 import { runBlocking } from '../../base/files/sync-steps.js';
@@ -16,6 +16,7 @@ import { makeDirectorySteps, syncAncestorsSteps } from '../files/durable-directo
 import { LOCK_NAME } from '../files/file-names.js';
 import { TableReader } from '../sst/table-reader.js';
 import type { TableMeta } from '../table-meta.js';
+import { freeBytes } from '../write/free-bytes.js';
 import { type BackupFileJob, type BackupFileResult, backupFileSteps } from './file-copy.js';
 
 export interface DirectoryEntry extends FileStat {
@@ -45,6 +46,11 @@ export class DirectoryCalls {
     return this.#fs.stat(path);
   }
 
+  /** Returns Infinity if the free space is unknown. */
+  freeBytes(directory: string): number {
+    return freeBytes({ fs: this.#fs }, directory);
+  }
+
   accessOf(path: string): FileAccess | undefined {
     return this.#fs.accessOf?.(path);
   }
@@ -65,7 +71,7 @@ export class DirectoryCalls {
     if (!restrictAccess(fs, path, limit)) return false;
     const targetUid = this.accessOf(fs.join(path, '..'))?.uid ?? 0;
     if (targetUid === limit.uid) fs.handOver?.(path, limit);
-    // A folder of root counts as the target owner's, who gets it with all its hard links when root backs up a workdir
+    // A folder of root counts as the target owner's, who gets it with all its files when root backs up a workdir
     // of that user.
     const folderUid = this.accessOf(path)?.uid ?? 0;
     const uid = folderUid === 0 ? targetUid : folderUid;
@@ -154,6 +160,27 @@ export class DirectoryCalls {
 
   rename(from: string, to: string): void {
     this.#fs.rename(from, to);
+  }
+
+  /**
+   * Like `rename`, for a file that a process may have open. Windows lets such a file be moved, but not replaced. It is
+   * then moved to a temporary name first.
+   */
+  replace(from: string, to: string): void {
+    const [fs, aside] = [this.#fs, `${to}.tmp`];
+    try {
+      return fs.rename(from, to);
+    } catch (error) {
+      if (!isForbidden(error)) throw error;
+    }
+    fs.rename(to, aside);
+    try {
+      fs.rename(from, to);
+    } catch (error) {
+      fs.rename(aside, to);
+      throw error;
+    }
+    fs.remove(aside);
   }
 
   /** Renames a file within its directory, durably. */

@@ -106,6 +106,7 @@ type Changed =
   | 'stat'
   | 'lstat'
   | 'link'
+  | 'reflink'
   | 'rename'
   | 'lockDirectoryLater'
   | 'openThreads';

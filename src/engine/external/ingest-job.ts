@@ -170,7 +170,7 @@ function maybeLink(env: JobEnv, { path, target }: IngestSource, created: string[
     throw error;
   }
   created.push(target);
-  if (runBlocking(syncOrRemoveLinkSteps(fs, target, ['update']))) return true;
+  if (runBlocking(syncOrRemoveLinkSteps(fs, target))) return true;
   created.pop();
   return false;
 }

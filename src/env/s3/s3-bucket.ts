@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto';
 import { NokvError } from '../../base/errors.js';
 import type { ObjectSource, StoredObject } from '../../base/object-store.js';
 import type { S3Connection } from './s3-connection.js';
-import { failureOf } from './s3-failure.js';
+import { failureOf, wrongHostHint } from './s3-failure.js';
 import type { S3Settings } from './s3-settings.js';
 import {
   AbortMultipartUploadCommand,
@@ -36,6 +36,10 @@ export interface Upload {
 interface Part {
   readonly PartNumber: number;
   readonly ETag: string | undefined;
+}
+
+interface Completion {
+  readonly ServerSideEncryption?: string | undefined;
 }
 
 /** S3 allows no more parts in one upload. */
@@ -76,15 +80,30 @@ export class S3Bucket {
 
   async put(name: string, Body: Uint8Array, { signal, guard }: Change): Promise<void> {
     const input = { ...this.#newObject(name), Body, ContentMD5: md5Of(Body) };
-    await this.#connection.request(
+    const { ServerSideEncryption } = await this.#connection.request(
       this.#action('write', name),
       signal,
       async (client, options) => {
         await guard?.();
-        await client.send(new PutObjectCommand(input), options);
+        return client.send(new PutObjectCommand(input), options);
       },
       { change: 'upload' },
     );
+    this.#mustBeEncrypted(name, ServerSideEncryption);
+  }
+
+  /**
+   * A server that encrypts an object names the kind in its answer, and some servers silently ignore the request. A
+   * writer stores its lock first, so such a server is refused before it gets any data. @throws NokvError NOKV_REFUSED
+   */
+  #mustBeEncrypted(name: string, confirmed: string | undefined): void {
+    const { sse, location } = this.#settings;
+    if (sse === undefined || confirmed === sse.kind) return;
+    const why = `the server has not confirmed the requested server-side encryption ${sse.kind}`;
+    throw new NokvError('NOKV_REFUSED', `Cannot ${this.#action('write', name)}: ${why}`, {
+      hint: 'Enable that encryption on the server, or leave out --s3-sse and the option s3.sse; a backup key encrypts on any server',
+      details: { target: location },
+    });
   }
 
   /** Returns undefined if the object does not exist. */
@@ -144,7 +163,7 @@ export class S3Bucket {
       const next = page.NextContinuationToken ?? '';
       if (page.IsTruncated === undefined || (page.IsTruncated && (next === '' || next === token))) {
         throw new NokvError('NOKV_IO', `Cannot ${action}: the answer is not a complete listing`, {
-          hint: 'Check that the endpoint is an S3 server that supports ListObjectsV2',
+          hint: wrongHostHint(this.#settings) ?? 'Check that the endpoint is an S3 server that supports ListObjectsV2',
         });
       }
       yield (page.Contents ?? []).map(({ Key = '', Size = 0 }) => ({
@@ -158,7 +177,7 @@ export class S3Bucket {
 
   /** Stores an object by a multipart upload, which it aborts on any failure. */
   async putInParts(name: string, source: ObjectSource, partBytesMin: number, change: Change): Promise<void> {
-    const { UploadId: id = '' } = await this.#connection.request(
+    const { UploadId: id = '', ServerSideEncryption } = await this.#connection.request(
       this.#action('write', name),
       change.signal,
       (client, options) => client.send(new CreateMultipartUploadCommand(this.#newObject(name)), options),
@@ -176,7 +195,9 @@ export class S3Bucket {
         part.catch(() => undefined);
         parts.push(part);
       }
-      await this.#complete(upload, await Promise.all(parts), source.bytes, change);
+      const completed = await this.#complete(upload, await Promise.all(parts), source.bytes, change);
+      // A server may confirm the encryption in only one of the two answers, and the last one may have been lost.
+      if (completed !== undefined) this.#mustBeEncrypted(name, completed.ServerSideEncryption ?? ServerSideEncryption);
     } catch (error) {
       // S3 may keep a part that arrives after the abort.
       await Promise.allSettled(parts);
@@ -198,19 +219,25 @@ export class S3Bucket {
     return { PartNumber, ETag };
   }
 
-  async #complete(upload: Upload, Parts: Part[], bytes: number, change: Change): Promise<void> {
+  /** Returns undefined if the upload is complete, but the answer was lost. */
+  #complete(upload: Upload, Parts: Part[], bytes: number, change: Change): Promise<Completion | undefined> {
     const { name, id: UploadId } = upload;
     const { signal, guard } = change;
     const input = { ...this.#object(name), UploadId, MultipartUpload: { Parts } };
     const action = this.#action('write', name);
-    await this.#connection.request(action, signal, async (client, options, attempt) => {
+    return this.#connection.request(action, signal, async (client, options, attempt) => {
       await guard?.();
       try {
-        await client.send(new CompleteMultipartUploadCommand(input), options);
+        const answer = await client.send(new CompleteMultipartUploadCommand(input), options);
+        // The server sends status 200 before it knows the outcome, and the SDK misses some errors in the body.
+        if ((answer.ETag ?? '') !== '') return answer;
+        const error = new Error('the server has ended the upload without an ETag');
+        throw Object.assign(error, { name: 'IncompleteUpload', $metadata: answer.$metadata });
       } catch (error) {
         // An earlier attempt may have completed the upload although its answer was lost.
         if (attempt === 1 || failureOf(error).code !== 'NoSuchUpload') throw error;
         if ((await this.get(name, { start: bytes - 1, length: 2 }, signal))?.length !== 1) throw error;
+        return undefined;
       }
     });
   }

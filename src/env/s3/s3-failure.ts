@@ -38,8 +38,11 @@ const TLS_FAILURE = /CERT|^ERR_(TLS|SSL)_|^EPROTO$|^UNABLE_TO_/;
 const BAD_CREDENTIALS = /Token|AccessKey|SignatureDoesNotMatch|InvalidSecurity/;
 /** How Alibaba Cloud OSS, Tencent Cloud COS and others refuse a request that names its bucket in the path. */
 const NEEDS_VIRTUAL_HOST = /SecondLevelDomainForbidden|PathStyleDomainForbidden|virtual[- ]?(host|style)/i;
-/** The name with the bucket in front does not resolve, or the certificate does not cover it. */
-const UNKNOWN_HOST = /^(ENOTFOUND|ERR_TLS_CERT_ALTNAME_INVALID)$/;
+/**
+ * The name with the bucket in front does not resolve, the certificate does not cover it, or the server has taken another
+ * part of the URL for the bucket. A read handles `NoSuchKey` itself, so here a listing was taken for a read.
+ */
+const MISADDRESSED = /^(ENOTFOUND|EAI_AGAIN|ERR_TLS_CERT_ALTNAME_INVALID|NoSuchBucket|InvalidBucketName|NoSuchKey)$/;
 const ENCRYPTION = /\bKMS\b|server[- ]?side[- ]?encryption|encryption (method|header)/i;
 const MESSAGE_LENGTH_MAX = 300;
 
@@ -84,6 +87,12 @@ const NO_DELETES: [NokvErrorCode, string] = [
     'Versioning can protect the backups instead',
 ];
 
+const ARCHIVED: [NokvErrorCode, string] = [
+  'NOKV_REFUSED',
+  'The object is in an archive storage class. Bring the objects of the prefix back, as with "aws s3api restore-object", ' +
+    'and exclude the prefix from lifecycle rules and archive tiers',
+];
+
 export function errorOf(
   failure: S3Failure,
   { action, change, attempts, credentials }: FailedRequest,
@@ -110,15 +119,26 @@ export function errorOf(
   return new NokvError(nokvCode, message, { hint, details, retryable: kind !== 'permanent' });
 }
 
-function addressingHint({ code, message }: S3Failure, settings: S3Settings): string | undefined {
+function addressingHint({ code, message, region }: S3Failure, settings: S3Settings): string | undefined {
+  const virtual = 'give --s3-addressing-style virtual, or the option s3.addressingStyle';
   if (isPathStyle(settings) && NEEDS_VIRTUAL_HOST.test(`${code} ${message}`)) {
-    return 'The server wants the bucket in the host name: give --s3-addressing-style virtual, or the option s3.addressingStyle';
+    return `The server wants the bucket in the host name: ${virtual}`;
   }
-  const { addressingStyle, bucket, endpoint } = settings;
-  if (addressingStyle !== 'virtual' || endpoint === undefined) return undefined;
-  if (!UNKNOWN_HOST.test(code) && code !== 'NoSuchBucket') return undefined;
-  const host = `${bucket}.${new URL(endpoint).hostname}`;
-  return `Requests go to ${host}. Check the bucket and the endpoint, which must not contain the bucket, or use the addressing style path`;
+  if (isPathStyle(settings) && code === 'PermanentRedirect' && (region ?? settings.region) === settings.region) {
+    return `The server wants another address for the bucket: check the endpoint, or ${virtual}`;
+  }
+  return MISADDRESSED.test(code) ? wrongHostHint(settings) : undefined;
+}
+
+/** Returns the hint for an answer that shows that a request has missed its bucket, if the host name may be the cause. */
+export function wrongHostHint({ addressingStyle, bucket, endpoint }: S3Settings): string | undefined {
+  if (endpoint === undefined) return undefined;
+  const { hostname, pathname } = new URL(endpoint);
+  if (addressingStyle === 'virtual') {
+    return `Requests go to ${bucket}.${hostname}. Check the bucket and the endpoint, which must not contain the bucket, or use the addressing style path`;
+  }
+  if (!hostname.startsWith(`${bucket}.`) && !pathname.split('/').includes(bucket)) return undefined;
+  return `The endpoint seems to contain the bucket ${bucket}, which nokv adds to each request: remove it from the endpoint`;
 }
 
 /**
@@ -146,6 +166,7 @@ function adviceOf(failure: S3Failure, settings: S3Settings): [NokvErrorCode, str
   const { code, status, kind, region } = failure;
   if (kind === 'full') return ['NOKV_NO_SPACE', 'Raise the quota of the bucket; "nokv backup prune" frees space'];
   if (kind === 'throttled') return ['NOKV_IO', 'The server is overloaded: try again later, or lower --rate-limit'];
+  if (code === 'InvalidObjectState') return ARCHIVED;
   if (code === 'NoSuchBucket') return ['NOKV_NOT_FOUND', 'Check the name of the bucket; nokv does not create buckets'];
   if (kind === 'permanent' && region !== undefined && region !== settings.region) {
     return ['NOKV_INVALID', `The bucket is in ${region}: set AWS_REGION or --s3-region to that`];

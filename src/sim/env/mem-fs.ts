@@ -37,7 +37,7 @@ import { WindowsNames } from './mem-windows.js';
 import { isOnWorkerThread, onWorkerThread } from './worker-thread.js';
 
 /** The options that make a simulated machine differ from Linux on ext4. */
-export type SimPlatform = Pick<MemFsOptions, 'isWindows' | 'hasHardLinks' | 'hasBootId'>;
+export type SimPlatform = Pick<MemFsOptions, 'isWindows' | 'hasHardLinks' | 'hasReflinks' | 'hasBootId'>;
 
 export interface MemFsOptions {
   /**
@@ -47,6 +47,8 @@ export interface MemFsOptions {
   readonly isWindows?: boolean;
   /** If false, every link fails, as on exFAT. Default true. */
   readonly hasHardLinks?: boolean;
+  /** If true, the disk has reflinks, as XFS has. Default false. */
+  readonly hasReflinks?: boolean;
   /** Seeds random faults and read errors. Default 1. */
   readonly seed?: number;
   /** The capacity in bytes, allocated in whole sectors. Default: unlimited. */
@@ -109,6 +111,7 @@ export class MemFs implements Fs, MemDisk {
   readonly #faults: MemFaults;
   readonly #random: Prng;
   readonly #locks = new Set<MemNode>();
+  readonly #hardLinkIds = new WeakMap<MemNode, string>();
   #operationCount: number;
   #operations: MemOperation[] = [];
   #stamp: number;
@@ -161,11 +164,10 @@ export class MemFs implements Fs, MemDisk {
     return new MemFile(this, node, path, mode !== 'read');
   }
 
-  #create(path: string): FsFile {
+  #create(path: string, node = new MemFileNode(this.#space)): FsFile {
     const { parent, name } = this.#locate('open', path);
     if (parent.entries.has(name)) throw ioError('open', path, 'EEXIST');
     this.#mustHaveDescriptor(path);
-    const node = new MemFileNode(this.#space);
     node.modifiedMs = this.#nowMs();
     this.mutate('create', path, '', 0, 0, () => this.#tree.add('create', path, parent, name, node));
     return new MemFile(this, node, path, true);
@@ -197,7 +199,10 @@ export class MemFs implements Fs, MemDisk {
       return { bytes: 0, isDirectory: true, isFile: false, modifiedMs: 0 };
     }
     const { size: bytes, modifiedMs } = node;
-    return { bytes, isDirectory: false, isFile: true, modifiedMs };
+    const stat = { bytes, isDirectory: false, isFile: true, modifiedMs };
+    if (node.links < 2) return stat;
+    if (!this.#hardLinkIds.has(node)) this.#hardLinkIds.set(node, path + String(this.#operationCount));
+    return { hardLinkId: this.#hardLinkIds.get(node) as string, ...stat };
   }
 
   /** There are no links. */
@@ -258,6 +263,17 @@ export class MemFs implements Fs, MemDisk {
     if (parent.entries.has(name)) throw ioError('link', from, 'EEXIST');
     if (this.#options.hasHardLinks === false) throw ioError('link', from, this.isWindows ? 'EISDIR' : 'EPERM');
     this.mutate('link', from, to, 0, 0, () => this.#tree.add('link', to, parent, name, node));
+  }
+
+  /** The new file takes no space on this instance of the disk, and its content is not durable until it is synced. */
+  reflink(from: string, to: string): boolean {
+    const content = this.#options.hasReflinks === true ? this.peek(from) : undefined;
+    if (content === undefined) return false;
+    const node = new MemFileNode({ capacity: undefined, used: 0 });
+    this.#create(to, node).close();
+    if (content.length === 0) return true;
+    this.mutate('write', to, '', 0, content.length, () => node.write(content, 0, content.length, 0, this.nextStamp()));
+    return true;
   }
 
   remove(path: string): void {

@@ -103,6 +103,10 @@ export class ProcessFs implements Fs {
     this.change('link', from).link(from, to);
   }
 
+  reflink(from: string, to: string): boolean {
+    return this.change('reflink', from).reflink(from, to);
+  }
+
   remove(path: string): void {
     this.change('remove', path).remove(path);
   }

@@ -64,30 +64,6 @@ it('opens and checks a workdir while a reader holds a table that a compaction ha
   await Promise.all([reader.close(), next.close()]);
 });
 
-it('copies a table into a backup if it may not open the link for a sync', async () => {
-  await using opened = await openWithTable('Linux');
-  const { fs, db } = opened;
-  fs.onOperation = ({ op, to }, when) => {
-    if (op === 'link' && when === 'after') fs.injectFault({ op: 'open', path: to, errno: 'EACCES' });
-  };
-  await db.backup(BACKUPS);
-  expect(await restoredRows(fs)).toEqual(rowsOf(db));
-});
-
-it('links a read-only table into a backup if the system syncs files in read mode', async () => {
-  await using opened = await openWithTable('Linux');
-  const { fs, db } = opened;
-  const open = fs.open.bind(fs);
-  const syncBlocking = vi.fn();
-  fs.open = (path, mode) => {
-    if (!path.startsWith(BACKUPS) || mode === 'create') return open(path, mode);
-    if (mode === 'update') throw new IoError({ op: 'open', path, errno: 'EACCES' });
-    return Object.assign(open(path, mode), { syncBlocking });
-  };
-  expect((await db.backup(BACKUPS)).linkedBytes).toBeGreaterThan(0);
-  expect(syncBlocking).toHaveBeenCalledOnce();
-});
-
 it('does not take an interrupted copy of a WAL segment into the change history', async () => {
   await using opened = await openWithTable('Windows without hard links');
   const after = opened.db.watch().token;

@@ -24,17 +24,23 @@ const DONE = '<CompleteMultipartUploadResult><ETag>e</ETag></CompleteMultipartUp
 const requests: IncomingMessage[] = [];
 const stores: S3Store[] = [];
 let refusal: Answer | undefined;
+/** The next answers to the completion of an upload. */
+const completions: string[] = [];
+/** Returns the kind of encryption that the server confirms. */
+let confirm: (request: IncomingMessage) => unknown;
 const server = createServer((request, response) => {
   requests.push(request);
-  const post = request.url?.includes('uploads') === true ? UPLOAD : DONE;
-  const { status, body } = refusal ?? { status: 200, body: request.method === 'POST' ? post : '' };
+  const post = (): string => (request.url?.includes('uploads') === true ? UPLOAD : (completions.shift() ?? DONE));
+  const { status, body } = refusal ?? { status: 200, body: request.method === 'POST' ? post() : '' };
+  const kind = confirm(request);
+  if (typeof kind === 'string') response.setHeader(SSE, kind);
   void buffer(request).then(() => response.writeHead(status).end(body));
 });
 
-function open(options: S3Options, bucket = 'backups'): S3Store {
+function open(options: S3Options, bucket = 'backups', attemptsMax = 1): S3Store {
   const endpoint = `http://s3.test:${(server.address() as AddressInfo).port}`;
   const settings = s3SettingsOf(`s3://${bucket}/app`, { endpoint, ...CREDENTIALS, ...options }, {});
-  const tuning = { attemptsMax: 1, partBytes: BYTES.length };
+  const tuning = { attemptsMax, pauseMs: 1, partBytes: BYTES.length };
   stores.push(new S3Store(createNodeEnv({ log: SILENT_LOG }), settings, tuning));
   return stores.at(-1)!;
 }
@@ -51,6 +57,7 @@ beforeAll(async () => {
   await once(server.listen(0, '127.0.0.1'), 'listening');
 });
 beforeEach(() => {
+  confirm = ({ headers }) => headers[SSE];
   vi.spyOn(dns, 'lookup').mockImplementation(lookUp as never);
 });
 afterEach(() => {
@@ -88,13 +95,60 @@ it('requests encryption only where an object is created', async () => {
   expect(sent).toEqual([`PUT ${kms}`, `POST ${kms}`, 'PUT', 'PUT', 'POST', 'GET', 'DELETE', 'PUT']);
 });
 
+it.each([undefined, 'AES256'])('refuses an upload if the server confirms %s instead of aws:kms', async (kind) => {
+  confirm = () => kind;
+  for (const bytes of [BYTES, new Uint8Array(BYTES.length + 1)]) {
+    await expect(open({ sse: 'aws:kms' }).put('a', bytes)).rejects.toMatchObject({
+      code: 'NOKV_REFUSED',
+      message: expect.stringContaining('not confirmed the requested server-side encryption aws:kms'),
+    });
+  }
+});
+
+it('accepts encryption that only the completion of an upload confirms', async () => {
+  confirm = ({ method, url }) => (method === 'POST' && url?.includes('uploadId') === true ? 'AES256' : undefined);
+  await expect(open({ sse: 'AES256' }).put('a', new Uint8Array(BYTES.length + 1))).resolves.toBeUndefined();
+});
+
+it.each([`${String(s3Error(200, 'InternalError').body)}\n`, '<CompleteMultipartUploadResult/>'])(
+  'repeats a completion without an ETag, and fails if none has one: %j',
+  async (body) => {
+    const large = new Uint8Array(BYTES.length + 1);
+    completions.push(body);
+    await open({}, 'backups', 2).put('a', large);
+    expect(requests.map(({ method }) => method)).toEqual(['POST', 'PUT', 'PUT', 'POST', 'POST']);
+    completions.push(body, body);
+    await expect(open({}, 'backups', 2).put('a', large)).rejects.toMatchObject({ code: 'NOKV_IO', retryable: true });
+    expect(requests.at(-1)?.method).toBe('DELETE');
+  },
+);
+
 describe('the hint', () => {
+  it('for an archived object says how to bring it back', async () => {
+    refusal = s3Error(403, 'InvalidObjectState');
+    await expect(open({}).get('a')).rejects.toMatchObject({ hint: expect.stringContaining('restore-object') });
+  });
+
+  it('for a listing that has missed its bucket names the addressing', async () => {
+    refusal = { status: 200, body: '<ListAllMyBucketsResult><Buckets/></ListAllMyBucketsResult>' };
+    await expect(open({ addressingStyle: 'virtual' }).list('')).rejects.toMatchObject({
+      hint: expect.stringContaining('use the addressing style path'),
+    });
+    refusal = s3Error(404, 'NoSuchKey');
+    const endpoint = `http://backups.s3.test:${(server.address() as AddressInfo).port}`;
+    await expect(open({ endpoint }).list('')).rejects.toMatchObject({
+      hint: expect.stringContaining('remove it from the endpoint'),
+    });
+  });
+
   const denied = s3Error(403, 'AccessDenied', 'Access Denied');
   it.each<[Answer, S3Options, string]>([
     [s3Error(403, 'SecondLevelDomainForbidden'), {}, '--s3-addressing-style virtual'],
     [s3Error(403, 'PathStyleDomainForbidden'), {}, '--s3-addressing-style virtual'],
     [s3Error(400, 'InvalidRequest', 'Use virtual-hosted style'), {}, '--s3-addressing-style virtual'],
     [s3Error(404, 'NoSuchBucket'), { addressingStyle: 'virtual' }, 'Requests go to backups.s3.test'],
+    [s3Error(400, 'InvalidBucketName'), { addressingStyle: 'virtual' }, 'Requests go to backups.s3.test'],
+    [s3Error(301, 'PermanentRedirect'), {}, '--s3-addressing-style virtual'],
     [denied, {}, 'demands a header for server-side encryption, set it with --s3-sse'],
     [denied, { sse: 'AES256' }, 'another encryption than AES256'],
     [s3Error(400, 'KMS.NotFoundException'), { sse: 'aws:kms' }, 'that its key is usable'],

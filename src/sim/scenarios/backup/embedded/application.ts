@@ -56,7 +56,8 @@ export class Application {
     const random = world.random('application');
     this.#run = run;
     this.#random = random;
-    this.machine = new SharedMachine(world, cluster.net, 4 * plan.syncUs);
+    const hasReflinks = world.random('reflinks').chance(1, 2);
+    this.machine = new SharedMachine(world, cluster.net, 4 * plan.syncUs, { hasReflinks });
     this.machine.stalls = this.slowSyncs = new SlowSyncs(run);
     this.timeline = new Timeline(world.random('writes'), () => this.machine.nowMs);
     this.retentionMs = pick(random, 15_000, 40_000);
