@@ -126,6 +126,7 @@ export default class Pd extends BaseCommand<typeof Pd> {
       secretFile: flags['secret-file'],
       auditFile: flags['audit-log'],
       allowEverybody: flags['let-everybody-in'],
+      isOwnUserOnly: flags['own-user-only'],
       tickMs: flags['tick-ms'],
       logLevel: flags['log-level'],
       raftDebugLog: flags['raft-debug-log'],

@@ -1,5 +1,6 @@
 import { boolean, integer, string } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
+import { parseBoolean } from '../base/text/boolean-text.js';
 import { findSecrets } from '../base/text/secrets.js';
 import { shellWord } from '../base/text/shell-word.js';
 import { BaseCommand } from '../cli/command/base-command.js';
@@ -16,6 +17,7 @@ import type { ServeOptions } from '../node/store/serve.js';
 
 const FILE = 'TOPOLOGY FILE';
 const MANUAL = 'MANUAL TOPOLOGY';
+const REDIS_TLS_VARIABLE = 'NOKV_SERVE_REDIS_TLS';
 
 export default class Serve extends BaseCommand<typeof Serve> {
   static override summary = 'Run a store node of a cluster.';
@@ -91,9 +93,11 @@ export default class Serve extends BaseCommand<typeof Serve> {
       env: 'NOKV_SERVE_REDIS_ADDR',
       helpValue: 'HOST:PORT',
     }),
-    'redis-tls': toggle({
-      description: 'serve Redis clients over TLS, with the certificate of this node',
-      env: 'NOKV_SERVE_REDIS_TLS',
+    'redis-tls': boolean({
+      description:
+        'serve Redis clients over TLS, with the certificate of this node (default: off, but a node with TLS must choose)',
+      env: REDIS_TLS_VARIABLE,
+      allowNo: true,
     }),
     'redis-tls-auth-clients': boolean({
       description: 'with --redis-tls, require a client certificate signed by --tls-ca',
@@ -165,6 +169,7 @@ export default class Serve extends BaseCommand<typeof Serve> {
       secretFile: flags['secret-file'],
       auditFile: flags['audit-log'],
       allowEverybody: flags['let-everybody-in'],
+      isOwnUserOnly: flags['own-user-only'],
       tickMs: flags['tick-ms'],
       logLevel: flags['log-level'],
       raftDebugLog: flags['raft-debug-log'],
@@ -246,11 +251,13 @@ export default class Serve extends BaseCommand<typeof Serve> {
     const { flags, config } = this;
     const address = flags['redis-addr'] ?? inFile;
     if (address === undefined) return undefined;
+    // The parser ignores a variable that is false, but here it states a choice.
+    const hasTls = (flags['redis-tls'] as boolean | undefined) ?? parseBoolean(process.env[REDIS_TLS_VARIABLE]);
     const tls = flags['redis-tls-auth-clients'] ? 'mutual' : 'server';
     return {
       address,
       password: flags.requirepass,
-      tls: flags['redis-tls'] ? tls : undefined,
+      tls: hasTls === undefined ? undefined : hasTls ? tls : 'none',
       keyspaceEvents: flags['notify-keyspace-events'],
       sentinelName: flags['sentinel-name'],
       announcedAddress: flags['redis-announce-addr'],

@@ -19,12 +19,13 @@
 
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
-import { type Clock, SILENT_LOG, type TlsMaterial } from '../base/env.js';
+import { type CallerCheck, type Clock, SILENT_LOG, type TlsMaterial } from '../base/env.js';
 import { NokvError, rangeError, typeError } from '../base/errors.js';
 import { withoutKeyNames } from '../base/text/key-names.js';
 import { PACKAGE_VERSION } from '../base/version.js';
 import { clientNameOf, hasVerifiedCertificate } from '../env/net/client-name.js';
 import { budgetConnections } from '../env/net/descriptor-budget.js';
+import { addressText } from '../env/net/dial.js';
 import { closeServer, listen } from '../env/net/http-listener.js';
 import { contextOptionsOf, followReplacements } from '../env/net/server-context.js';
 import { NodeClock } from '../env/node-clock.js';
@@ -81,6 +82,8 @@ export interface StatsSource {
   readonly pages?: ReadonlyMap<string, (query: PageQuery) => Promise<object>>;
   readonly site?: Site;
   readonly gate?: Gate | undefined;
+  /** Decides whose connections may use the routes that are not in KEYLESS_ROUTES. @internal */
+  readonly checkCaller?: CallerCheck | undefined;
   /** Returns the credentials that a heap snapshot would reveal, other than the cluster secret. */
   credentials?(): HeldCredentials;
   /**
@@ -258,6 +261,8 @@ function refuseDebug(
 }
 
 const PROBES = ['/livez', '/readyz'];
+/** These routes show neither keys nor values, and monitoring systems often read them as a user of their own. */
+const KEYLESS_ROUTES = [...PROBES, '/health', '/metrics'];
 const CERTIFICATE_NEEDED = 'This route needs a valid client certificate from the CA of the cluster\n';
 const PASSWORD_NEEDED =
   'A profile requires a password, with any user name: the cluster secret if this process has one, otherwise its own password\n';
@@ -268,6 +273,8 @@ class Endpoint {
   readonly #source: StatsSource;
   readonly #clock: Clock;
   readonly #guard: DebugGuard;
+  /** The results of `checkCaller`, by socket. */
+  readonly #checks = new WeakMap<object, ReturnType<CallerCheck>>();
   #isProfiling = false;
 
   constructor(source: StatsSource, clock: Clock, guard: DebugGuard) {
@@ -289,6 +296,12 @@ class Endpoint {
         return;
       }
       const caller = gateRequestOf(url, request);
+      const refusal = KEYLESS_ROUTES.includes(caller.path) ? undefined : await this.#checkCaller(request);
+      if (refusal !== undefined) {
+        response.setHeader('connection', 'close');
+        send(response, 403, `${refusal.message}. ${refusal.hint}\n`);
+        return;
+      }
       const { gate, site } = this.#source;
       const answer =
         (await gate?.refusalOf(caller)) ??
@@ -305,6 +318,16 @@ class Endpoint {
         send(response, 500, `${String(error)}\n`);
       }
     }
+  }
+
+  #checkCaller({ socket }: IncomingMessage): ReturnType<CallerCheck> | undefined {
+    const { checkCaller } = this.#source;
+    if (checkCaller !== undefined && !this.#checks.has(socket)) {
+      const remoteAddress = addressText(socket.remoteAddress, socket.remotePort);
+      const localAddress = addressText(socket.localAddress, socket.localPort);
+      this.#checks.set(socket, checkCaller({ remoteAddress, localAddress }));
+    }
+    return this.#checks.get(socket);
   }
 
   async #route(url: URL, caller: GateRequest, request: IncomingMessage, response: ServerResponse): Promise<void> {

@@ -105,6 +105,6 @@ export async function mustBeEligible(workdir: string, recovers: boolean, lacksSe
 }
 
 /** Runs `rollBack` on the real machine. */
-export function rollBackMigration(workdir: string, onTimeOffset: (offsetMs: number) => void): Promise<boolean> {
+export function rollBackMigration(workdir: string, onTimeOffset?: (offsetMs: number) => void): Promise<boolean> {
   return rollBackWorkdir(quietEnv, workdir, onTimeOffset);
 }

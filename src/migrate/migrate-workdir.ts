@@ -60,7 +60,7 @@ export function initWorkdir(
 export function rollBackWorkdir(
   newEnv: () => Env,
   workdir: string,
-  onTimeOffset: (offsetMs: number) => void = () => undefined,
+  onTimeOffset?: (offsetMs: number) => void,
 ): Promise<boolean> {
   const path = settledPath(newEnv().fs, workdir);
   return rollBack(newEnv, path, {

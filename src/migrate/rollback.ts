@@ -7,6 +7,7 @@
 import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { byStart, compareStarts, FIRST_KEY } from '../base/key-range.js';
+import { formatDuration } from '../base/text/units.js';
 import { TIMESTAMP_MIN } from '../base/time/timestamp.js';
 import type { BatchOperation } from '../engine/batch.js';
 import {
@@ -49,13 +50,17 @@ export interface RollbackOptions {
   bookkeeping(db: ClusterDb): readonly BatchOperation[];
   /** Starts the store, waits until it has applied its Raft log, calls `then`, and stops the store. */
   withLogApplied(found: Mode, then: (db: ClusterDb) => Promise<void>): Promise<void>;
-  /** Called if the cluster time was realigned: the stored expiry times are ahead of the clock by `offsetMs`. */
-  onTimeOffset(offsetMs: number): void;
+  /**
+   * Called if the cluster time was realigned: the stored expiry times are ahead of the clock by `offsetMs`. Without this
+   * function, the rollback of such a store is refused.
+   */
+  readonly onTimeOffset: ((offsetMs: number) => void) | undefined;
 }
 
 /**
  * Returns false if the workdir is already standalone.
- * @throws NokvError NOKV_REFUSED if other replicas exist or a region is missing; as `initMember`
+ * @throws NokvError NOKV_REFUSED if other replicas exist, a region is missing, or rows would expire late; as
+ * `initMember`
  */
 export async function rollBack(newEnv: () => Env, workdir: string, options: RollbackOptions): Promise<boolean> {
   const env = newEnv();
@@ -70,6 +75,7 @@ export async function rollBack(newEnv: () => Env, workdir: string, options: Roll
     await options.withLogApplied(found, async (db) => {
       mustBeAlone(db);
       mustHaveAllKeys(db);
+      if (options.onTimeOffset === undefined) mustExpireOnTime(db);
       // The later steps ignore the Raft log, which until this sync may be the only durable copy of the last writes.
       await db.db.sync();
       // No store opens a workdir in this mode.
@@ -84,7 +90,7 @@ export async function rollBack(newEnv: () => Env, workdir: string, options: Roll
   const db = await openClusterDb(env, workdir, { createIfMissing: false }, [PREPARING]);
   try {
     const offsetMs = storedTimeOffset(db);
-    if (offsetMs > 0) options.onTimeOffset(offsetMs);
+    if (offsetMs > 0) options.onTimeOffset?.(offsetMs);
     // Expiry is judged in cluster time, or the rows that have expired would be visible again in the embedded database.
     await dropOldVersions(db, env.clock.nowMs() + offsetMs);
     const removed = clusterRows(db);
@@ -100,6 +106,16 @@ export async function rollBack(newEnv: () => Env, workdir: string, options: Roll
   writeMode(env.fs, workdir, { mode: STANDALONE });
   note('rolled-back');
   return true;
+}
+
+/** An embedded database does not know the offset of a realigned cluster. @throws NokvError NOKV_REFUSED */
+function mustExpireOnTime(db: ClusterDb): void {
+  const offsetMs = storedTimeOffset(db);
+  if (offsetMs <= 0) return;
+  const late = `rows with a TTL would expire ${formatDuration(offsetMs)} too late`;
+  throw new NokvError('NOKV_REFUSED', `Cannot roll back: the cluster time was realigned, so ${late}`, {
+    hint: 'Move the rows with "nokv export --cluster" and "nokv import", or give --accept-late-expiry. See docs/operations/time.md',
+  });
 }
 
 /**

@@ -33,6 +33,8 @@ import { expandTo, mustAllHaveKeys, probeJoiningStore, type ReplicaChangeOptions
 export interface RunOptions extends Omit<ClusterFlags, 'cluster'> {
   readonly workdir: string;
   readonly recovers: boolean;
+  /** The flag --let-everybody-in. */
+  readonly allowEverybody?: boolean | undefined;
   /** How long to wait for each store to receive its replica. Undefined waits as long as the copy advances. */
   readonly waitMs: number | undefined;
   /** The addresses of running PD members, for a migration onto other machines. Default: no PD. */
@@ -195,7 +197,7 @@ export async function runHere(
   const { workdir, found, isMember } = await checkWorkdir(options);
   const steps = new Steps(options);
   const adopted = { workdir, isMember, clusterId: found.clusterId, storeId: found.storeId ?? 1 };
-  const cluster = await Playground.adopt(home, adopted, nodes, pd);
+  const cluster = await Playground.adopt(home, { ...adopted, allowEverybody: options.allowEverybody }, nodes, pd);
   const { cluster_id: clusterId } = cluster.topology;
   await steps.run('make it the first replica', () => begin(options, clusterId, adopted.storeId));
   const [first, ...others] = cluster.stores;
@@ -231,8 +233,8 @@ export async function runOnto(
   options: RunOptions,
   addr: string,
   addresses: readonly string[],
-  allowEverybody: boolean,
 ): Promise<{ migrated: Migrated; node: ServedNode }> {
+  const { allowEverybody = false } = options;
   const { workdir, found } = await checkWorkdir(options);
   const steps = new Steps(options);
   const storeId = found.storeId ?? 1;
@@ -264,6 +266,7 @@ export async function runOnto(
       keyFile: options['tls-key'],
       caFile: options['tls-ca'],
       allowEverybody,
+      isOwnUserOnly: isOwnUserOnly(options),
     }),
   );
   // Clients may be connected by now, so the node keeps running even if a store does not receive its replica.
@@ -278,6 +281,12 @@ export async function runOnto(
   );
   const stores = all.map((one) => ({ store_id: one.storeId, addr: one.address }));
   return { node, migrated: { workdir, cluster_id: clusterId, stores, steps: steps.done, missing } };
+}
+
+/** True if the node of `runOnto` has no other protection, and so serves only the user of this process and root. */
+export function isOwnUserOnly(options: RunOptions): boolean {
+  const protection = options.secret ?? options['secret-file'] ?? options['tls-cert'];
+  return options.allowEverybody !== true && protection === undefined;
 }
 
 /**

@@ -27,7 +27,7 @@ type Ports = Record<keyof typeof FIRST_PORTS, readonly number[]>;
  * cluster.
  */
 export interface PlaygroundSpec {
-  /** The user's topology file, which replaces all fields but `cache`. */
+  /** The user's topology file, which replaces all fields but `cache` and `allowEverybody`. */
   readonly source?: TopologySource | undefined;
   /** Receives the notes about that file. */
   readonly report?: Report | undefined;
@@ -41,6 +41,8 @@ export interface PlaygroundSpec {
   readonly regionBytes?: number | undefined;
   /** The size limit of the Redis gateways. Unlike the other fields, it may change while no store is running. */
   readonly cache?: CacheOptions | undefined;
+  /** If true, the nodes serve every user of the machine. Undefined means false, also for an existing cluster. */
+  readonly allowEverybody?: boolean | undefined;
 }
 
 export async function newLocalTopology(home: string, wanted: PlaygroundSpec): Promise<Topology> {

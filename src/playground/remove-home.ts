@@ -12,6 +12,7 @@ import { isInside, pathSeenFrom, removeIfEmpty, removeTree, removeTreeInside } f
 import { CACHE_FILE_NAME } from './cache-file.js';
 import { COMPLETED_NAME, ORIGIN_NAME, readOrigin, writeOrigin } from './home-files.js';
 import { HOME_LOCK_NAME } from './home-lock.js';
+import { OPEN_FILE_NAME } from './open-file.js';
 
 interface HomeNode {
   readonly name: string;
@@ -22,7 +23,7 @@ interface HomeNode {
  * The files at the top of a home folder, with their drafts. The topology comes last, so that an interrupted deletion
  * can be repeated.
  */
-const FILES = withDrafts([CACHE_FILE_NAME, TOPOLOGY_NAME]);
+const FILES = withDrafts([CACHE_FILE_NAME, OPEN_FILE_NAME, TOPOLOGY_NAME]);
 
 function withDrafts(names: readonly string[]): readonly string[] {
   return names.flatMap((name) => [`${name}.new`, name]);
@@ -89,7 +90,7 @@ export function removeCluster(fs: Fs, home: string, nodes: readonly HomeNode[]):
     // playground's own.
     const isOriginKept = has(TOPOLOGY_NAME);
     if (isOriginKept) writeOrigin(home, { nodes: [], settings: {}, created: [], initialized: {} });
-    files = withDrafts([CACHE_FILE_NAME, ...(isOriginKept ? [] : [ORIGIN_NAME]), COMPLETED_NAME]);
+    files = withDrafts([CACHE_FILE_NAME, OPEN_FILE_NAME, ...(isOriginKept ? [] : [ORIGIN_NAME]), COMPLETED_NAME]);
   }
   for (const name of files) removeTree(fs.join(home, name));
 }

@@ -7,6 +7,7 @@
 import { EMPTY_BYTES } from '../base/bytes/bytes.js';
 import type { Clock, Connection, ConnectionHandler, Log, Random, Timer } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
+import { HeldConnection } from '../base/held-connection.js';
 import { runSoon } from '../base/time/microtask.js';
 import { AccessControl } from './acl/access-control.js';
 import type { UserOptions } from './acl/user-store.js';
@@ -39,7 +40,6 @@ import { DENIED, isOfThisMachine, USERS_UNKNOWN } from './session/admission.js';
 import { OutputBudget } from './session/client-output.js';
 import { ClientPause } from './session/client-pause.js';
 import type { Client, Command, Entry, ServerFacts, SessionCommand } from './session/client.js';
-import { HeldConnection } from './session/held-connection.js';
 import { QuickPath, type QuickPathHost } from './session/quick-path.js';
 import { SlotPool } from './session/reply-queue.js';
 import type { Drained, SessionHost } from './session/session-host.js';
@@ -219,12 +219,14 @@ export class Gateway implements SessionHost, QuickPathHost {
     return new HeldConnection(connection, waiting, () => this.#admit(connection, isKnown));
   }
 
+  /** Takes the place of `accept` for a connection that the caller has refused. The client gets the reason. */
+  deny(connection: Connection, { message, hint }: NokvError): ConnectionHandler {
+    return this.#refuse(connection, Buffer.from(`-DENIED ${message}. ${hint}\r\n`));
+  }
+
   #admit(connection: Connection, isKnown: boolean): ConnectionHandler {
     const reason = this.#refusalOf(connection, isKnown);
-    if (reason !== undefined) {
-      this.counters.connectionsRefused++;
-      return this.#refuse(connection, reason);
-    }
+    if (reason !== undefined) return this.#refuse(connection, reason);
     const session = new Session(this, connection, this.#nextId++, this.clock.nowMs());
     this.#sessions.set(session.id, session);
     this.counters.connectionsAccepted++;
@@ -248,6 +250,7 @@ export class Gateway implements SessionHost, QuickPathHost {
    * they would use up the file descriptors of other clients.
    */
   #refuse(connection: Connection, reason: Uint8Array): ConnectionHandler {
+    this.counters.connectionsRefused++;
     if (reason.length > 0) connection.write(reason);
     connection.end();
     let timer: Timer | undefined;

@@ -163,7 +163,7 @@ describe('a migration that is killed', () => {
   });
 });
 
-it('the rollback of a realigned cluster warns, and brings no expired row back', async () => {
+it('the rollback of a realigned cluster needs consent, and brings no expired row back', async () => {
   const offsetMs = 2 * 86_400_000;
   const env = envOn(1);
   await (await openDb(env, WORKDIR, ENGINE)).close();
@@ -178,6 +178,7 @@ it('the rollback of a realigned cluster warns, and brings no expired row back', 
   await put(env, opened, 'short', '1', 100);
   await env.clock.run(500);
   await during(env, opened.close());
+  await expect(rollBack(env)).rejects.toMatchObject({ hint: expect.stringContaining('--accept-late-expiry') });
   const warnings: number[] = [];
   const warn = (ms: number): void => void warnings.push(ms);
   await during(

@@ -51,13 +51,13 @@ it('only one migration gets PD, also if it ends before it serves, and the other 
     },
   });
   const migrate = (i: number, endsAt?: string): ReturnType<typeof runOnto> =>
-    runOnto(optionsOf(i, endsAt), at(own[i % 2]!), [at(spare)], false);
+    runOnto(optionsOf(i, endsAt), at(own[i % 2]!), [at(spare)]);
 
   // A migration that is interrupted while it converts its workdir leaves PD to the others.
   const interrupt = new AbortController();
   const onStep = (): void => interrupt.abort(new Error('Ctrl-C'));
   const early = { ...optionsOf(2), signal: interrupt.signal, onStep };
-  await expect(runOnto(early, at(own[0]), [at(spare)], false)).rejects.toThrow('Ctrl-C');
+  await expect(runOnto(early, at(own[0]), [at(spare)])).rejects.toThrow('Ctrl-C');
   await rollBackMigration(workdirOf(2), () => undefined);
 
   const ends = await Promise.all([0, 1].map((i) => migrate(i, 'serve it').catch(String)));

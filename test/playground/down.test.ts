@@ -26,7 +26,7 @@ function homeWith(workdirTemplate: string, files: readonly string[]): string {
 }
 
 it('deletes a home folder that holds only the cluster', async () => {
-  const files = ['node-1/log', 'node-1/data/CURRENT', 'node-2/member', 'redis_flags'];
+  const files = ['node-1/log', 'node-1/data/CURRENT', 'node-2/member', 'redis_flags', 'let_everybody_in'];
   const home = homeWith('./node-{id}/data', files);
   expect(await Playground.open(home).down(0)).toEqual([]);
   expect(existsSync(home)).toBe(false);

@@ -54,6 +54,16 @@ async function up(signal = new AbortController().signal): Promise<Playground> {
 const plainUp = () => Playground.up(home, {}, 0, new AbortController().signal);
 const outside = (): object => ({ store_work_dir_template: join(root, 'store-{id}') });
 
+it('restricts the nodes to their own user unless the last `up` has let everybody in', async () => {
+  const areRestricted = (): boolean[] => spawned.splice(0).map((args) => args.includes('--own-user-only'));
+  for (const allowEverybody of [false, true, false]) {
+    const wanted = { source: readTopologySource(file), allowEverybody };
+    await Playground.up(home, wanted, 0, new AbortController().signal);
+    await Playground.open(home).start();
+    expect(areRestricted()).toEqual(Array.from({ length: 6 }, () => !allowEverybody));
+  }
+});
+
 /** Interrupts the first `up` after it has initialized store 1. */
 async function interruptedUp(): Promise<void> {
   const controller = new AbortController();

@@ -45,6 +45,11 @@ export const accessFlags = inGroup('ACCESS CONTROL', {
       'listen on a non-loopback address without a secret or TLS; anyone who reaches the port can read and delete all data',
     env: 'NOKV_LET_EVERYBODY_IN',
   }),
+  'own-user-only': toggle({
+    description: 'on Linux, serve only the processes of this user and of root, as the nodes of `nokv cluster up` do',
+    env: 'NOKV_OWN_USER_ONLY',
+    exclusive: ['let-everybody-in'],
+  }),
 });
 
 /** The flag has no default of its own, because a store and its Redis gateway have different ones. */

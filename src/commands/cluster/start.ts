@@ -14,6 +14,9 @@ export default class ClusterStart extends InspectingCommand<typeof ClusterStart>
     const { Playground } = await import('../../playground/playground.js');
     const cluster = Playground.open(this.flags.home);
     const { node } = this.args;
+    const { exposureWarning } = await import('../../playground/open-file.js');
+    const warning = cluster.letsEverybodyIn ? undefined : await exposureWarning();
+    if (warning !== undefined) this.caution(warning);
     const started = await cluster.start(node);
     const problem = await cluster.untilHealthy(READY_MS, node);
     await this.text(started.length === 0 ? 'all run already' : `started ${started.join(', ')}`);

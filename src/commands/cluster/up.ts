@@ -60,6 +60,10 @@ export default class ClusterUp extends BaseCommand<typeof ClusterUp> {
       options: PD_COUNTS,
     })(),
     ...cacheFlags,
+    'let-everybody-in': toggle({
+      description: 'serve every user of this machine, and not only this user and root',
+      env: 'NOKV_LET_EVERYBODY_IN',
+    }),
     detach: toggle({
       char: 'd',
       description: 'exit when the cluster is ready, and leave it running',
@@ -89,8 +93,12 @@ export default class ClusterUp extends BaseCommand<typeof ClusterUp> {
       nodes: flags.nodes,
       pd,
       cache: cacheOptionsOf(flags),
+      allowEverybody: flags['let-everybody-in'],
       ...initialRegionsOf(flags),
     };
+    const { exposureWarning } = await import('../../playground/open-file.js');
+    const warning = flags['let-everybody-in'] ? undefined : await exposureWarning();
+    if (warning !== undefined) this.caution(warning);
     const starting = Playground.up(flags.home, wanted, flags.wait, signal).then(async (raised) => {
       if (raised.problem === '') return raised;
       // Without --detach this command owns the nodes, so it must stop them before it fails.

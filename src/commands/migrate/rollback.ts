@@ -1,6 +1,7 @@
 import { formatDuration } from '../../base/text/units.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
 import { workdirFlag } from '../../cli/flags/common-flags.js';
+import { toggle } from '../../cli/flags/flag-builders.js';
 
 export default class MigrateRollback extends BaseCommand<typeof MigrateRollback> {
   static override summary = 'Turn a migrated workdir back into an embedded database.';
@@ -11,17 +12,19 @@ export default class MigrateRollback extends BaseCommand<typeof MigrateRollback>
     '<%= config.bin %> migrate rollback --workdir ./data',
     '<%= config.bin %> migrate rollback --workdir ./data --json',
   ];
-  static override flags = { workdir: workdirFlag };
+  static override flags = {
+    workdir: workdirFlag,
+    'accept-late-expiry': toggle({
+      description: 'roll back although the cluster time was realigned, so that rows with a TTL expire too late',
+      env: 'NOKV_ACCEPT_LATE_EXPIRY',
+    }),
+  };
 
   override async run(): Promise<{ workdir: string; mode: string; changed: boolean }> {
     const { rollBackMigration } = await import('../../migrate/begin.js');
     const { workdir } = this.flags;
-    const changed = await rollBackMigration(workdir, (offsetMs) => {
-      this.note(
-        `warning: the cluster time was realigned, so rows with a TTL expire ${formatDuration(offsetMs)} too late; ` +
-          'see docs/operations/time.md',
-      );
-    });
+    const report = (offsetMs: number): void => this.note(`rows with a TTL expire ${formatDuration(offsetMs)} too late`);
+    const changed = await rollBackMigration(workdir, this.flags['accept-late-expiry'] ? report : undefined);
     this.log(`${workdir} is ${changed ? '' : 'already '}an ordinary database`);
     return { workdir, mode: 'standalone', changed };
   }

@@ -32,6 +32,11 @@ export default class MigrateRun extends CopyingCommand<typeof MigrateRun> {
     recover: recoverFlag,
     wait: copyWaitFlag,
     home: homeFlag,
+    'let-everybody-in': toggle({
+      description:
+        'without a secret or TLS, serve other users and allow a non-loopback --addr; anyone who reaches a port controls all data',
+      env: 'NOKV_LET_EVERYBODY_IN',
+    }),
     ...inGroup('LOCAL CLUSTER', {
       replicas: integer({
         description: 'number of stores in the local cluster, including this workdir',
@@ -73,11 +78,6 @@ export default class MigrateRun extends CopyingCommand<typeof MigrateRun> {
         helpValue: 'HOST:PORT',
         default: '127.0.0.1:20160',
       }),
-      'let-everybody-in': toggle({
-        description:
-          'listen on a non-loopback address without a secret or TLS; anyone who reaches the port can read and delete all data',
-        env: 'NOKV_LET_EVERYBODY_IN',
-      }),
     }),
     ...credentialFlags,
   };
@@ -85,10 +85,11 @@ export default class MigrateRun extends CopyingCommand<typeof MigrateRun> {
   override async run(): Promise<Migrated | object | undefined> {
     const { flags, signal } = this;
     const { bin } = this.config;
-    const { runHere, runOnto, dryRun } = await import('../../migrate/run.js');
+    const { runHere, runOnto, dryRun, isOwnUserOnly } = await import('../../migrate/run.js');
     const options: RunOptions = {
       ...flags,
       recovers: flags.recover,
+      allowEverybody: flags['let-everybody-in'],
       waitMs: flags.wait,
       pdNodes: listOf(flags['pd-nodes']),
       signal,
@@ -96,19 +97,21 @@ export default class MigrateRun extends CopyingCommand<typeof MigrateRun> {
     };
     const nodes = listOf(flags.nodes) ?? [];
     if (nodes.length === 0) refuseSecret(flags);
+    const isPrivate = nodes.length === 0 ? !flags['let-everybody-in'] : isOwnUserOnly(options);
+    const { exposureWarning } = await import('../../playground/open-file.js');
+    const warning = isPrivate ? await exposureWarning() : undefined;
+    if (warning !== undefined) this.caution(warning);
     if (flags['dry-run']) {
       const steps = await dryRun(options, flags.addr, nodes, flags.replicas, flags.home);
       for (const step of steps) this.log(step);
       return { workdir: flags.workdir, steps };
     }
     if (nodes.length > 0) {
-      const { migrated, node } = await this.#migrate(options, (shown) =>
-        runOnto(shown, flags.addr, nodes, flags['let-everybody-in']),
-      );
+      const { migrated, node } = await this.#migrate(options, (shown) => runOnto(shown, flags.addr, nodes));
       const [first] = migrated.stores;
       const place = `--workdir ${shellWord(migrated.workdir)} --store ${first?.store_id} --addr ${flags.addr}`;
       const pd = options.pdNodes === undefined ? '' : ` --pd ${shellWord(options.pdNodes.join(','))}`;
-      const open = flags['let-everybody-in'] ? ' --let-everybody-in' : '';
+      const open = flags['let-everybody-in'] ? ' --let-everybody-in' : isPrivate ? ' --own-user-only' : '';
       const keyFile = flags['encryption-key-file'];
       const key = keyFile === undefined ? '' : ` --encryption-key-file ${shellWord(keyFile)}`;
       const start = `${bin} serve ${place}${pd}${accessArguments(flags)}${key}${open}`;

@@ -3,7 +3,7 @@
  * code.
  */
 
-import type { Listener, Log, Net } from '../../base/env.js';
+import type { Listener, Log, Net, SocketOwners } from '../../base/env.js';
 import { isShortOfDescriptors } from './descriptor-budget.js';
 import type { NodeNet } from './node-net.js';
 
@@ -25,6 +25,10 @@ export class LazyNet implements Net {
 
   async dial(...args: Parameters<NodeNet['dial']>): Promise<void> {
     return (this.#net ?? (await this.#load())).dial(...args);
+  }
+
+  async socketOwners(): Promise<SocketOwners | undefined> {
+    return (await import('./socket-owners.js')).openSocketOwners();
   }
 
   /** Concurrent first calls get the same instance, whose connections share buffers and name lookups. */

@@ -41,3 +41,6 @@ export const HAS_SOCKET_DESCRIPTORS: boolean = !IS_WINDOWS;
 
 /** True if `net.connect` looks names up with the hint ADDRCONFIG. Source: lookupAndConnect in Node's lib/net.js. */
 export const USES_ADDRCONFIG: boolean = !IS_WINDOWS;
+
+/** The files that list the TCP sockets with their owners, if there are any. Source: proc_net(5). */
+export const SOCKET_TABLES: readonly string[] = IS_LINUX ? ['/proc/net/tcp', '/proc/net/tcp6'] : [];

@@ -91,11 +91,11 @@ export async function startPdMember(env: Env, options: PdMemberOptions): Promise
         records: pinnedTo(opened.cluster),
       }),
     };
-    const { servesWithoutReports, localViews, listen, auditLog } = options;
+    const { servesWithoutReports, localViews, listen, auditLog, checkCaller } = options;
     service = new PdService(env, opened, { scheduling, servesWithoutReports, localViews });
     provide(service.records);
     const access = secret && new AccessGuard(env, { opened, service, auditLog });
-    const serverOptions = { storeId, tls, secret, access, allowEverybody };
+    const serverOptions = { storeId, tls, secret, access, allowEverybody, checkCaller };
     const server = await serveRpc(env, listen, serverOptions, service);
     const stopRepair = startReplicaRepair(env, opened, transport, options);
     const closeAll = closerOf(opened, server, close);

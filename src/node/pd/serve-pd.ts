@@ -18,6 +18,7 @@ import { isLoopback } from '../../rpc/net/server.js';
 import { PD_REGION, pdStoreId } from '../../rpc/pd-region.js';
 import { gateOf } from '../access/http-gate.js';
 import { type AccessFiles, openNodeAccess } from '../access/node-access.js';
+import { ownUserCheck } from '../access/own-user.js';
 import type { IntegrityOptions } from '../store/integrity-checks.js';
 import { healthOf, readinessOf, startEndpoint, warningsOf } from '../store/node-endpoint.js';
 import { type MonitorOptions, NodeMonitor } from '../store/node-monitor.js';
@@ -38,6 +39,8 @@ export interface ServePdOptions extends AccessFiles, MonitorOptions, LogOptions,
   /** The address of the HTTP endpoint. */
   readonly http?: string | undefined;
   readonly allowEverybody: boolean;
+  /** If true, only the user of this process and root are served (own-user.ts). */
+  readonly isOwnUserOnly?: boolean | undefined;
   readonly tickMs?: number | undefined;
   /** Overrides of the scheduler's defaults. */
   readonly schedule: Partial<ScheduleOptions>;
@@ -78,6 +81,7 @@ export async function servePd(options: ServePdOptions): Promise<ServedPd> {
   const env = createNodeEnv({ logLevel: options.logLevel, raftDebugLog: options.raftDebugLog });
   const { clusterId, addresses, tickMs = DEFAULT_TIMES.tickMs } = options;
   const tls = tlsOf(env, options, addresses.get(options.member) ?? options.listen);
+  const checkCaller = options.isOwnUserOnly === true ? await ownUserCheck(env) : undefined;
   const monitor = new NodeMonitor(env, options, tls.tls);
   const { secret, auditLog, close: closeAccess } = openNodeAccess(env, options);
   const member = await startPdMember(env, {
@@ -86,6 +90,7 @@ export async function servePd(options: ServePdOptions): Promise<ServedPd> {
     listen: addressOf(options.listen),
     secret,
     auditLog,
+    checkCaller,
     times: { ...DEFAULT_TIMES, tickMs },
     localViews: monitor.view,
   });
@@ -121,6 +126,7 @@ export async function servePd(options: ServePdOptions): Promise<ServedPd> {
       ...sourceOf(member, link, monitor),
       ...siteOf(member, link, asAdmin, options),
       credentials,
+      checkCaller,
       gate: gateOf(member, secret, 'pd'),
     };
     http = await startEndpoint(source, options.http, options.allowEverybody, tls.tls);

@@ -5,6 +5,7 @@
 
 import { mustHaveRoom } from '../../api/open-workdir.js';
 import type {
+  CallerCheck,
   Connection,
   ConnectionHandler,
   Env,
@@ -17,6 +18,7 @@ import type {
   TlsMaterial,
 } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
+import { HeldConnection } from '../../base/held-connection.js';
 import { loadTls } from '../../config/tls-files.js';
 import { tlsStats } from '../../config/tls-stats.js';
 import { openAuditFile } from '../../env/audit-file.js';
@@ -67,6 +69,10 @@ export interface RedisNodeOptions {
   readonly metrics?: HostPort | undefined;
   /** If empty or absent, clients need no password. */
   readonly password?: string | undefined;
+  /** See UserOptions. */
+  readonly defaultNeedsPassword?: boolean | undefined;
+  /** Each connection waits for this check before its first command is read. Default: none. */
+  readonly checkCaller?: CallerCheck | undefined;
   /** The audit log, or the path of its file. Default: the log of the process, from the first user on. */
   readonly auditLog?: Log | string | undefined;
   readonly appendFsync: AppendFsync;
@@ -227,7 +233,7 @@ export class RedisNode {
   }
 
   async start(net: Net, tls: TlsMaterial | undefined, auditLog?: Log): Promise<void> {
-    const { address, unixSocket, tls: secure, metrics } = this.#options;
+    const { address, unixSocket, tls: secure, metrics, checkCaller } = this.#options;
     this.#tls = tls;
     const isEnough = secure === undefined || !('material' in secure) || secure.isCertificateEnough;
     const gateway = this.#createGateway(auditLog);
@@ -236,7 +242,12 @@ export class RedisNode {
     this.#warnOfLimit(gateway.config.clientsMax);
     const listen = async (where: ListenAddress, material?: TlsMaterial): Promise<Listener> => {
       const isKnown = isEnough && material?.ca !== undefined;
-      const listener = await net.listen(where, material, (connection) => gateway.accept(connection, isKnown));
+      const listener = await net.listen(where, material, (connection) => {
+        if (checkCaller === undefined) return gateway.accept(connection, isKnown);
+        return new HeldConnection(connection, checkCaller(connection), (refusal) =>
+          refusal === undefined ? gateway.accept(connection, isKnown) : gateway.deny(connection, refusal),
+        );
+      });
       this.#listeners.push(listener);
       return listener;
     };
@@ -292,6 +303,7 @@ export class RedisNode {
 
   #createGateway(auditLog: Log | undefined): Gateway {
     const options = this.#options;
+    const { defaultNeedsPassword } = options;
     const { group } = this.#store;
     return new Gateway({
       backend: this.#store.backend,
@@ -300,7 +312,7 @@ export class RedisNode {
         listener: () => (this.#plain ?? this.#secure)?.address,
         transportOf: (address) => this.#transportOf(address),
       },
-      users: { store: this.#store.users, hashes: this.#env.hashes, auditLog },
+      users: { store: this.#store.users, hashes: this.#env.hashes, auditLog, defaultNeedsPassword },
       commands: DATA_COMMANDS,
       scriptTools: SCRIPT_TOOLS,
       clock: this.#env.clock,

@@ -93,8 +93,8 @@ export class NodeMonitor {
   }
 
   /**
-   * A node without a secret and without TLS reports none, because every local user can read its rows through its port
-   * anyway.
+   * A node without a secret and without TLS reports none. Either every local user can read its rows through its port
+   * anyway, or it belongs to a playground, whose new workdirs are private.
    */
   #exposedFiles(): string[] {
     const { workdir, keyFile, secret, secretFile } = this.#options;

@@ -5,7 +5,7 @@
 
 import type { Authenticator } from '../../auth/authenticator.js';
 import { isKeyError } from '../../base/encryption-keys/key-errors.js';
-import type { ClientTls, Env, ListenAddress, Log, SharedSecret, TlsMaterial } from '../../base/env.js';
+import type { CallerCheck, ClientTls, Env, ListenAddress, Log, SharedSecret, TlsMaterial } from '../../base/env.js';
 import { runAll } from '../../base/run-all.js';
 import { AdminSession } from '../../client/admin/admin-session.js';
 import { reachAs, type ReachedCluster } from '../../client/reach-cluster.js';
@@ -54,6 +54,8 @@ export interface CommonNodeOptions extends IntegrityOptions {
   /** Receives the audit log of a node that has a secret. Default: the node's log. */
   readonly auditLog?: Log | undefined;
   readonly allowEverybody?: boolean | undefined;
+  /** See RpcServerOptions. */
+  readonly checkCaller?: CallerCheck | undefined;
   readonly times?: RaftTimes | undefined;
   readonly engine?: OpenOptions | undefined;
   readonly localViews?: LocalViews | undefined;
@@ -114,7 +116,7 @@ export async function startNode(env: Env, options: NodeOptions): Promise<Cluster
   const { clusterId, storeId, stores, secret, tls, peerTls, allowEverybody = false } = options;
   // Check the security settings before the workdir is bootstrapped.
   checkReach(options.listen, { tls, secret, allowEverybody });
-  const { pd: addresses = [], clientsRoom } = options;
+  const { pd: addresses = [], clientsRoom, checkCaller } = options;
   addresses.forEach(addressOf);
   const { records, provide } = pendingRecords();
   const own = { storeId, secret, tls: peerTls };
@@ -155,7 +157,7 @@ export async function startNode(env: Env, options: NodeOptions): Promise<Cluster
       if (detail === '') alarms.clear('overloaded');
       else alarms.raise('overloaded', detail);
     };
-    const serverOptions = { storeId, tls, secret, access, onOverload, allowEverybody, clientsRoom };
+    const serverOptions = { storeId, tls, secret, access, onOverload, allowEverybody, clientsRoom, checkCaller };
     const server = await serveRpc(env, options.listen, serverOptions, service);
     pd?.reportLoad(loadReaderOf(env.clock, opened, server.times));
     if (pd !== undefined) ({ janitor, splitter } = startBackgroundTasks(env, options, opened, pd));

@@ -3,7 +3,7 @@
  */
 
 import { loadOptions } from '../../api/open-workdir.js';
-import type { Log, TlsMaterial } from '../../base/env.js';
+import type { CallerCheck, TlsMaterial } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { type NodeTls, tlsOf } from '../../config/tls-files.js';
 import { clientsRoom } from '../../env/net/descriptor-budget.js';
@@ -17,6 +17,7 @@ import { type ClusterRecord, pinnedTo } from '../../rpc/messages/cluster-record.
 import type { StoreAddress } from '../../rpc/messages/status.js';
 import { gateOf } from '../access/http-gate.js';
 import { type AccessFiles, type NodeAccess, openNodeAccess } from '../access/node-access.js';
+import { ownUserCheck } from '../access/own-user.js';
 import type { CacheFlags } from '../redis/cache-options.js';
 import type { LocalCatalog } from '../redis/cluster-users.js';
 import type { RedisNode } from '../redis/redis-node.js';
@@ -43,6 +44,8 @@ export interface ServeOptions extends AccessFiles, MonitorOptions, LogOptions, I
   readonly redis?: ServedRedis | undefined;
   readonly optionsFile?: string | undefined;
   readonly allowEverybody: boolean;
+  /** If true, only the user of this process and root are served (own-user.ts). */
+  readonly isOwnUserOnly?: boolean | undefined;
   readonly tickMs?: number | undefined;
   /** The thresholds of automatic splits; see NodeOptions. */
   readonly regionBytes?: number | undefined;
@@ -55,9 +58,9 @@ export interface ServedRedis {
   readonly password: string | undefined;
   /**
    * Serves the port with the node's certificate. `mutual` also requires a client certificate from the node's CA.
-   * Default: plain TCP.
+   * `none` is plain TCP, which is the default only on a node without TLS.
    */
-  readonly tls?: 'server' | 'mutual' | undefined;
+  readonly tls?: 'server' | 'mutual' | 'none' | undefined;
   /** The value of Redis' notify-keyspace-events setting. */
   readonly keyspaceEvents?: string | undefined;
   readonly cache?: CacheFlags | undefined;
@@ -86,7 +89,8 @@ export async function serve(options: ServeOptions): Promise<ServedNode> {
   const engine = options.optionsFile === undefined ? {} : await loadOptions(options.optionsFile);
   const own = options.stores.find(({ storeId }) => storeId === options.storeId);
   const tls = tlsOf(env, options, own?.address ?? options.listen);
-  checkRedisTls(env.log, options.redis, tls.tls);
+  checkRedisTls(options.redis, tls.tls);
+  const checkCaller = options.isOwnUserOnly === true ? await ownUserCheck(env) : undefined;
   const monitor = new NodeMonitor(env, options, tls.tls);
   const access = openNodeAccess(env, options);
   const node = await startNode(env, {
@@ -95,6 +99,7 @@ export async function serve(options: ServeOptions): Promise<ServedNode> {
     listen: addressOf(options.listen),
     secret: access.secret,
     auditLog: access.auditLog,
+    checkCaller,
     times: { ...DEFAULT_TIMES, tickMs },
     engine,
     clientsRoom: roomOf(options),
@@ -121,10 +126,11 @@ export async function serve(options: ServeOptions): Promise<ServedNode> {
       readiness: readinessOf(node.store),
       warnings: () => warningsOf(node),
       credentials,
+      checkCaller,
       gate: gateOf(node, access.secret, 'store'),
     };
     metrics = await startEndpoint(source, options.metrics, options.allowEverybody, tls.tls);
-    redis = await startRedis(options, node.cluster, access, tls.tls);
+    redis = await startRedis(options, node.cluster, access, tls.tls, checkCaller);
     return {
       address: node.server.address,
       metricsUrl: metrics?.url,
@@ -149,18 +155,22 @@ function roomOf({ redis }: ServeOptions): number {
 }
 
 /**
- * Warns of a plain Redis port on a node with TLS. @throws NokvError NOKV_INVALID if the port needs a certificate that
- * is not given
+ * @throws NokvError NOKV_INVALID if the Redis port needs a certificate that is not given, or if the node has TLS and the
+ * operator has not chosen whether that port uses it
  */
-function checkRedisTls(log: Log, redis: ServedRedis | undefined, tls: NodeTls | undefined): void {
-  if (redis?.tls !== undefined && tls === undefined) {
+function checkRedisTls(redis: ServedRedis | undefined, tls: NodeTls | undefined): void {
+  if (redis === undefined || redis.tls === 'none') return;
+  if (redis.tls !== undefined && tls === undefined) {
     throw new NokvError('NOKV_INVALID', 'Cannot use --redis-tls: the node has no certificate', {
       hint: 'Give --tls-cert, --tls-key and --tls-ca',
     });
   }
-  if (redis === undefined || redis.tls !== undefined || tls === undefined) return;
-  const event = 'the Redis port has no TLS, so its password and data travel in plain text';
-  log.write('warn', event, { address: redis.address, hint: 'Add --redis-tls' });
+  if (redis.tls === undefined && tls !== undefined) {
+    const message = `Cannot serve Redis at ${redis.address}: the node has TLS, but this port would send passwords and rows in plain text`;
+    throw new NokvError('NOKV_INVALID', message, {
+      hint: 'Give --redis-tls. For a plain port, give --no-redis-tls or set NOKV_SERVE_REDIS_TLS=false',
+    });
+  }
 }
 
 /** Returns the node's certificate and key without its CA. Getters make the result follow a reload. */
@@ -181,6 +191,7 @@ async function startRedis(
   state: { readonly record: ClusterRecord; readonly access: LocalCatalog },
   access: NodeAccess,
   tls: NodeTls | undefined,
+  checkCaller: CallerCheck | undefined,
 ): Promise<RedisNode | undefined> {
   const { redis, storeId, stores, secret, secretFile, certFile, keyFile, caFile } = options;
   if (redis === undefined) return undefined;
@@ -189,7 +200,8 @@ async function startRedis(
   const own = stores.filter((store) => store.storeId === storeId);
   const cluster = [...new Set([...own, ...stores])].map((store) => store.address).join(',');
   const files = { 'tls-ca': caFile, 'tls-cert': certFile, 'tls-key': keyFile };
-  const material = tls && redis.tls && (redis.tls === 'mutual' ? tls : withoutCa(tls));
+  const material =
+    tls === undefined || redis.tls === 'none' ? undefined : redis.tls === 'server' ? withoutCa(tls) : tls;
   const local = { recordHolder: pinnedTo(state), catalogCopy: state.access, storeId };
   const { startRedisNode } = await import('../redis/redis-node.js');
   return startRedisNode({
@@ -204,6 +216,8 @@ async function startRedis(
       isCertificateEnough: (secret ?? secretFile) === undefined,
     },
     password: redis.password,
+    defaultNeedsPassword: access.secret !== undefined,
+    checkCaller,
     keyspaceEvents: redis.keyspaceEvents,
     cache: redis.cache,
     sentinelName: redis.sentinelName,

@@ -45,6 +45,7 @@ export class AccessControl implements Access {
   readonly #store: UserStore | undefined;
   readonly #authenticator: Authenticator;
   readonly #hasAuditLog: boolean;
+  readonly #defaultNeedsPassword: boolean;
   /** The accounts of the current catalog that have been needed so far. */
   readonly #accounts = new Map<string, Account>();
   #default: Account;
@@ -62,6 +63,7 @@ export class AccessControl implements Access {
     const audit = new AuditLog(users?.auditLog ?? log, clock);
     this.#authenticator = new Authenticator(this.env, users?.store ?? { catalog: EMPTY_CATALOG }, audit);
     this.#hasAuditLog = users?.auditLog !== undefined;
+    this.#defaultNeedsPassword = users?.defaultNeedsPassword === true;
     this.#default = this.accountOf(DEFAULT_USER) as Account;
     if (this.#store !== undefined) this.#store.onChange = () => this.#applyCatalog();
   }
@@ -81,7 +83,12 @@ export class AccessControl implements Access {
   }
 
   get isOpen(): boolean {
-    return !this.isUnknown && this.#default.rules.isOn && this.isPasswordless(this.#default);
+    return !this.isUnknown && this.isOn(this.#default) && this.isPasswordless(this.#default);
+  }
+
+  isOn({ name, rules, user }: Account): boolean {
+    if (!rules.isOn || !this.#defaultNeedsPassword || name !== DEFAULT_USER) return rules.isOn;
+    return this.#host.config.password.length > 0 || (user !== undefined && user.passwords.length > 0);
   }
 
   isPasswordless({ name, rules }: Account): boolean {
@@ -114,11 +121,10 @@ export class AccessControl implements Access {
 
   logIn(client: Client, user: string, password: Buffer): boolean | Promise<boolean> {
     const account = this.accountOf(user);
-    if (account?.rules.isOn === true && this.isPasswordless(account)) {
-      return this.#finishLogin(client, user, 'none');
-    }
+    const isOn = account !== undefined && this.isOn(account);
+    if (isOn && this.isPasswordless(account)) return this.#finishLogin(client, user, 'none');
     if (this.#authenticator.hasUsers) return this.#logInThrottled(client, user, Buffer.from(password));
-    const isRight = account !== undefined && isSameSecret(password, this.#host.config.password);
+    const isRight = isOn && isSameSecret(password, this.#host.config.password);
     if (!isRight && this.#hasAuditLog) {
       const actor = { user: account?.name ?? UNKNOWN_USER, address: client.remoteAddress };
       this.#authenticator.audit.loginFailed(actor, 'password');
@@ -190,7 +196,7 @@ export class AccessControl implements Access {
 
   #validAccountOf({ user, proof }: Login): Account | undefined {
     const account = this.accountOf(user);
-    if (account?.rules.isOn !== true) return undefined;
+    if (account === undefined || !this.isOn(account)) return undefined;
     // A new `requirepass` does not end the connections that were opened without a password.
     if (proof === 'none') return account.rules.isNopass ? account : undefined;
     const isValid = proof === 'requirepass' || proof.permissions !== undefined;

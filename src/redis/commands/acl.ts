@@ -47,7 +47,7 @@ const deluser: Run = (client, args) => {
 };
 
 const shownFlagsOf = ({ acl }: Server, account: Account): string[] =>
-  flagsOf({ ...account.rules, isNopass: acl.isPasswordless(account) });
+  flagsOf({ ...account.rules, isOn: acl.isOn(account), isNopass: acl.isPasswordless(account) });
 
 const fingerprintsOf = ({ acl }: Server, { user }: Account): string[] =>
   user?.passwords.map((verifier) => fingerprintOf(acl.env, verifier)) ?? [];

@@ -122,6 +122,8 @@ export interface Access {
   readonly env: Pick<Env, 'clock' | 'random' | 'hashes'>;
   /** True if a client needs no login. */
   readonly isOpen: boolean;
+  /** True if a client can log in as this user. */
+  isOn(account: Account): boolean;
   /** True if any password is accepted for this user. `requirepass` is a password of the default user. */
   isPasswordless(account: Account): boolean;
   /** Returns the names of all users, sorted. */

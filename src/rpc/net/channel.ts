@@ -129,7 +129,7 @@ export class Channel implements ConnectionHandler, Sender {
   }
 
   /** Sends a last frame, and gives the other side some time to read it before the connection is destroyed. */
-  closeWith(bytes: Uint8Array, reason: Error): void {
+  closeWith(bytes: Uint8Array, reason: Error | undefined): void {
     this.connection.write(bytes);
     this.connection.end();
     this.#lingering = this.#clock.setTimer(OPENING_MS_MAX, () => this.connection.destroy());

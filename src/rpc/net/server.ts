@@ -8,6 +8,7 @@ import { AuditLog } from '../../auth/audit-log.js';
 import { Authenticator } from '../../auth/authenticator.js';
 import { EMPTY_CATALOG } from '../../auth/catalog.js';
 import type {
+  CallerCheck,
   Connection,
   ConnectionHandler,
   Env,
@@ -17,9 +18,11 @@ import type {
   TlsMaterial,
 } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
+import { HeldConnection } from '../../base/held-connection.js';
 import { ThrottledLog } from '../../base/throttled-log.js';
 import type { AccessControl, StoreService } from '../services.js';
 import { Admission, type AdmissionOptions } from './admission.js';
+import { refusalFrame } from './handshake.js';
 import { RequestTimes } from './request-times.js';
 import { ServedConnection, type ServerState } from './served-connection.js';
 import { TurnOutbox } from './turn-outbox.js';
@@ -36,6 +39,8 @@ export interface RpcServerOptions extends AdmissionOptions {
    * all data, and impersonate a store.
    */
   readonly allowEverybody?: boolean;
+  /** Each connection waits for this check before its first message is read. Default: none. */
+  readonly checkCaller?: CallerCheck | undefined;
   /** The limit on client connections. Connections from stores are always accepted. Default: 4096. */
   readonly connectionsMax?: number;
   /** Lowers that limit to the number of clients for which the process has file descriptors. */
@@ -79,7 +84,11 @@ export async function serveRpc(
   if (net === undefined) throw new NokvError('NOKV_INVALID', 'Cannot listen: there is no network');
   checkReach(address, options);
   const server = new Server(env, options, service);
-  server.listener = await net.listen(address, options.tls, (connection) => server.accept(connection));
+  const { checkCaller } = options;
+  server.listener = await net.listen(address, options.tls, (connection) => {
+    if (checkCaller === undefined) return server.accept(connection);
+    return new HeldConnection(connection, checkCaller(connection), (refusal) => server.accept(connection, refusal));
+  });
   return server;
 }
 
@@ -156,11 +165,12 @@ class Server implements RpcServer {
     return this.#state.times;
   }
 
-  accept(connection: Connection): ConnectionHandler {
+  accept(connection: Connection, refusal?: NokvError): ConnectionHandler {
     const served = new ServedConnection(connection, this.#state);
     this.#connections.add(served);
     const opening = this.#connections.size - this.#state.clients - this.#state.stores;
     if (opening > OPENING_MAX || this.#isClosed) served.close();
+    else if (refusal !== undefined) served.channel.closeWith(refusalFrame(refusal), undefined);
     return served.channel;
   }
 

@@ -89,9 +89,8 @@ it('all certificates and the CA are replaced under load, and the cluster reports
     );
   const pd = start(`pd -w ${home}/pd --addr ${at(pdPort)} --metrics-addr ${at(pagePort)} --init`);
   const first = store(1, `--init --metrics-addr ${at(metricsPort)} --redis-addr ${at(redisPort)} --redis-tls`);
-  const second = store(2, `--init --redis-addr ${at(plainPort)}`);
+  const second = store(2, `--init --redis-addr ${at(plainPort)} --no-redis-tls`);
   for (const server of [pd, first, second]) await server.printed('serves at');
-  expect([first, second].map(({ stderr }) => stderr.includes('in plain text'))).toEqual([false, true]);
   const cluster = at(ports[0] as number);
   const watch = start(`watch --cluster ${cluster}`, 'client');
   const db = await connect(cluster, { secret: SECRET, tls, timeoutMs: 120_000 });

@@ -11,6 +11,37 @@ const APP = { app: { write: ['a:'], read: ['r:'] } };
 const NO_KEY = 'NOPERM No permissions to access a key';
 const REMOTE = '10.0.0.9:1';
 
+describe('the default user of a node with a secret', () => {
+  it.each([{}, APP])('is off while it has no password, with the users %j', async (accounts) => {
+    const { peers } = await withUsers(accounts, {}, undefined, true);
+    const peer = peers.connect();
+    for (const login of [
+      ['AUTH', ''],
+      ['AUTH', 'default', ''],
+      ['AUTH', 'default', 'any'],
+    ]) {
+      expect(await call(peer, ...login)).toMatch(/^WRONGPASS/);
+    }
+    expect(await peer.ask('GET b')).toMatch(/^NOAUTH/);
+  });
+
+  it('is on with requirepass, and off again without it', async () => {
+    const { peers, root } = await withUsers({}, { password: 'secret' }, undefined, true);
+    expect(await root.ask('AUTH secret', 'SET b 1')).toBe('OK, OK');
+    expect(await call(root, 'CONFIG', 'SET', 'requirepass', '')).toBe('OK');
+    expect(await peers.connect().ask('GET b')).toMatch(/^NOAUTH/);
+  });
+
+  it('is not opened by a stored nopass, but by a stored password', async () => {
+    const { peers, as } = await withUsers({ boss: { roles: ['admin'] } }, {}, undefined, true);
+    const boss = await as('boss');
+    expect(await boss.ask('ACL SETUSER default -flushall', 'ACL LIST')).toContain('user default off nopass');
+    expect(await peers.connect().ask('GET b', 'AUTH default any')).toMatch(/^NOAUTH.*, WRONGPASS/);
+    expect(await boss.ask('ACL SETUSER default >stored')).toBe('OK');
+    expect(await peers.connect().ask('AUTH stored', 'SET b 1')).toBe('OK, OK');
+  });
+});
+
 describe('a login', () => {
   it('holds back the rest of a pipeline, and HELLO answers in the chosen protocol', async () => {
     const { peers } = await withUsers(APP, { password: 'secret' });

@@ -3,9 +3,9 @@
  * kept until then.
  */
 
-import type { Connection, ConnectionHandler } from '../../base/env.js';
+import type { Connection, ConnectionHandler } from './env.js';
 
-export class HeldConnection implements ConnectionHandler {
+export class HeldConnection<T> implements ConnectionHandler {
   readonly #connection: Connection;
   readonly #input: Uint8Array[] = [];
   #handler: ConnectionHandler | undefined;
@@ -13,11 +13,11 @@ export class HeldConnection implements ConnectionHandler {
   #isClosed = false;
 
   /** Calls `admit` when `release` has resolved, unless the connection has closed by then. `release` must not reject. */
-  constructor(connection: Connection, release: Promise<unknown>, admit: () => ConnectionHandler) {
+  constructor(connection: Connection, release: Promise<T>, admit: (result: T) => ConnectionHandler) {
     this.#connection = connection;
-    void release.then(() => {
+    void release.then((result) => {
       if (this.#isClosed) return;
-      const handler = (this.#handler = admit());
+      const handler = (this.#handler = admit(result));
       const input = Buffer.concat(this.#input.splice(0));
       connection.resume();
       if (input.length > 0) handler.onData(input);
@@ -32,6 +32,10 @@ export class HeldConnection implements ConnectionHandler {
     }
     this.#input.push(bytes);
     this.#connection.pause();
+  }
+
+  onlyCopies(buffer: Uint8Array, length: number): boolean {
+    return this.#handler?.onlyCopies?.(buffer, length) === true;
   }
 
   onDrain(): void {
