@@ -12,7 +12,7 @@ import { inGroup, toggle } from '../../cli/flags/flag-builders.js';
 import { openSource } from '../../cli/io/source.js';
 import { StoredSource } from '../../cli/io/stored-source.js';
 import type { RedisStore } from '../../node/redis/redis-store.js';
-import { type AofFiles, isBaseName } from '../../transfer/redis-import/aof-files.js';
+import type { AofFiles } from '../../transfer/redis-import/aof-files.js';
 import {
   type Survey,
   type SurveyOptions,
@@ -20,7 +20,13 @@ import {
   surveyRdb,
   writeRdb,
 } from '../../transfer/redis-import/import-rdb.js';
-import { aofFilesOf, downloadFrom, openTarget, replayFiles } from '../../transfer/redis-import/open-import.js';
+import {
+  aofFilesOf,
+  downloadFrom,
+  isAofBaseFile,
+  openTarget,
+  replayFiles,
+} from '../../transfer/redis-import/open-import.js';
 import { parseRedisUrl, type RedisUrl } from '../../transfer/redis-import/redis-url.js';
 
 /** The maximum number of skipped items to report. The rest are counted. */
@@ -75,10 +81,15 @@ export default class RedisImport extends BaseCommand<typeof RedisImport> {
       env: 'NOKV_KEEP_EXISTING',
     }),
     'skip-unsupported': toggle({
-      description: 'skip and count keys and AOF commands that NoKV cannot store, such as module types',
+      description:
+        'skip and count keys, function libraries and AOF commands that NoKV cannot store, such as module types',
       env: 'NOKV_SKIP_UNSUPPORTED',
     }),
     ...inGroup('SOURCE', {
+      'base-only': toggle({
+        description: 'accept the base file of an AOF directory, although it lacks all later writes',
+        env: 'NOKV_SOURCE_BASE_ONLY',
+      }),
       scan: toggle({
         description: 'read the server with SCAN and DUMP instead of requesting a snapshot',
         env: 'NOKV_SOURCE_SCAN',
@@ -144,7 +155,7 @@ export default class RedisImport extends BaseCommand<typeof RedisImport> {
       }),
     );
     const base = this.#aof === undefined ? survey : this.#aof.base;
-    if (url === undefined) this.#warnOfLoneBase(base);
+    if (url === undefined && !flags['base-only']) this.#refuseLoneBase(base);
     const { backend } = (this.#target ??= await openTarget(flags));
     const checked = await surveyForTarget(backend, source, survey, {
       ...pass,
@@ -172,7 +183,7 @@ export default class RedisImport extends BaseCommand<typeof RedisImport> {
     };
   }
 
-  #listeners(): Pick<SurveyOptions, 'onUnsupported' | 'onExtra'> {
+  #listeners(): Pick<SurveyOptions, 'onUnsupported' | 'onExtra' | 'onBadLibrary'> {
     return {
       onUnsupported: ({ db, key }, what) => {
         const name = readableKey(key.subarray(0, KEY_BYTES_SHOWN));
@@ -180,14 +191,19 @@ export default class RedisImport extends BaseCommand<typeof RedisImport> {
         this.#unsupportedKeys++;
       },
       onExtra: (what) => this.#noteLeftOut(what),
+      onBadLibrary: (problem) => this.#onUnsupported(problem),
     };
   }
 
-  #warnOfLoneBase(base: Survey | undefined): void {
+  #refuseLoneBase(base: Survey | undefined): void {
     if (this.#aof?.hasManifest === true) return;
-    if (base?.isAofBase !== true && !isBaseName(this.args.source)) return;
-    this.caution(
-      'this is only the base file of an AOF, so all later writes are missing. Import its directory to include them',
+    // A snapshot keeps its mark if the later files of its directory are appended to it.
+    const isMarked = base?.isAofBase === true && (this.#aof === undefined || this.#aof.bytes === base.bytes);
+    if (!isMarked && !isAofBaseFile(this.args.source)) return;
+    throw new NokvError(
+      'NOKV_INVALID',
+      `Cannot import ${this.args.source}: it is only the base file of an AOF, so all later writes are missing`,
+      { hint: 'Nothing was written. Give the directory of the AOF, or --base-only to import this file alone' },
     );
   }
 

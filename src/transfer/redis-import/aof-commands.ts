@@ -10,6 +10,7 @@ import { DATABASES } from '../../redis/keyspace/row-keys.js';
 import { shown, wrongArity } from '../../redis/protocol/error-text.js';
 import { RedisError, type Reply } from '../../redis/protocol/reply.js';
 import { FUNCTION_SUBCOMMANDS, type LibraryLoader } from '../../redis/scripting/functions/function-subcommands.js';
+import { HASH_REPLAYS } from './aof-hash-commands.js';
 
 /** These commands change no data. */
 const IGNORED = new Set(['SCRIPT', 'PING', 'PUBLISH', 'SPUBLISH']);
@@ -65,29 +66,42 @@ export class AofCommands {
     } else if (name === 'SELECT') {
       this.#db = Number(word(args[1]) || NaN);
     } else if (!IGNORED.has(name)) {
-      const problem = this.#run(view, name, args);
+      const problem = this.#attempt(view, args);
       if (problem !== undefined) {
         onProblem(`the command ${shown(args[0], NAME_BYTES_SHOWN)} of database ${this.#db}: ${problem}`);
       }
     }
   }
 
-  #run(view: View, name: string, args: Buffer[]): string | undefined {
-    const isFunction = name === 'FUNCTION';
-    const entry = this.#table.find(name === 'RESTORE-ASKING' ? RESTORE : (args[0] as Buffer));
-    if (entry === undefined && !isFunction) return 'it is not supported';
-    const isKnown = Number.isInteger(this.#db) && this.#db >= 0 && this.#db < DATABASES;
-    if (!isKnown && !isFunction && name !== 'FLUSHALL') return `a database above ${DATABASES - 1} is not supported`;
-    if (entry !== undefined && (args.length < entry.argsMin || args.length > entry.argsMax)) {
-      return wrongArity(entry.name).text;
-    }
+  /** Returns the problem if the command cannot run. */
+  #attempt(view: View, args: Buffer[]): string | undefined {
+    const replay = HASH_REPLAYS.get(word(args[0]));
     try {
-      const reply = this.#execute(view, entry?.command, args);
-      return reply instanceof RedisError ? reply.text : undefined;
+      if (replay === undefined) this.#run(view, args);
+      else replay(args, (one) => this.#run(view, one));
+      return undefined;
     } catch (error) {
       if (error instanceof RedisError) return error.text;
       throw error;
     }
+  }
+
+  /** @throws RedisError, also in place of an error reply */
+  #run(view: View, args: Buffer[]): Reply {
+    const name = word(args[0]);
+    const isFunction = name === 'FUNCTION';
+    const entry = this.#table.find(name === 'RESTORE-ASKING' ? RESTORE : (args[0] as Buffer));
+    if (entry === undefined && !isFunction) throw new RedisError('it is not supported');
+    const isKnown = Number.isInteger(this.#db) && this.#db >= 0 && this.#db < DATABASES;
+    if (!isKnown && !isFunction && name !== 'FLUSHALL') {
+      throw new RedisError(`a database above ${DATABASES - 1} is not supported`);
+    }
+    if (entry !== undefined && (args.length < entry.argsMin || args.length > entry.argsMax)) {
+      throw wrongArity(entry.name);
+    }
+    const reply = this.#execute(view, entry?.command, args);
+    if (reply instanceof RedisError) throw reply;
+    return reply;
   }
 
   /** Without a `command`, it runs FUNCTION. */

@@ -21,9 +21,15 @@ export interface AofFiles {
   readonly hasManifest: boolean;
 }
 
-/** True if Redis gives such a name to the base file of a directory. */
-export function isBaseName(path: string): boolean {
-  return /\.\d+\.base\.(rdb|aof)$/.test(path);
+/** The name of a file with the commands after the base, with its stem and its sequence number. */
+const INCREMENT = /^(.*)\.(\d+)\.incr\.aof$/;
+
+/**
+ * True if the name or the place of a file shows that it is the base of a directory. When Redis 7 converts the single
+ * file of an older server, the file keeps its name, and its manifest is named after it.
+ */
+export function isBaseFile(fs: Fs, path: string): boolean {
+  return /\.\d+\.base\.(rdb|aof)$/.test(path) || (path.endsWith('.aof') && fs.stat(`${path}.manifest`) !== undefined);
 }
 
 /** Returns undefined if `path` is not a directory, a manifest or a `.aof` file. @throws NokvError; IoError */
@@ -32,7 +38,7 @@ export function findAofFiles(fs: Fs, path: string): AofFiles | undefined {
   if (found?.isDirectory === true) return readManifest(fs, manifestIn(fs, path));
   if (found?.isFile !== true) return undefined;
   if (path.endsWith('.manifest')) return readManifest(fs, path);
-  if (/\.\d+\.incr\.aof$/.test(path)) {
+  if (INCREMENT.test(path)) {
     throw new NokvError('NOKV_INVALID', `Cannot import ${path}: it has only the latest writes`, {
       hint: 'Give the directory that holds this file',
     });
@@ -71,7 +77,23 @@ function readManifest(fs: Fs, path: string): AofFiles {
   const paths = [...bases, ...increments].map((name) => fs.join(path, '..', name));
   const missing = paths.find((one) => fs.stat(one)?.isFile !== true);
   if (missing !== undefined) throw badManifest(path, `the file ${missing} is missing`);
+  const later = laterIncrement(fs, path, increments.at(-1));
+  if (later !== undefined) throw badManifest(path, `it lacks the later file ${later}`);
   return { paths, hasManifest: true };
+}
+
+/**
+ * Returns the name of a file beside the manifest that has commands after those of `last`, the last file that it lists.
+ * A copy has such a file if a rewrite began after the manifest was copied.
+ */
+function laterIncrement(fs: Fs, manifest: string, last = ''): string | undefined {
+  const directory = fs.join(manifest, '..');
+  const [, stem, sequence] = INCREMENT.exec(last) ?? [];
+  return fs.list(directory).find((name) => {
+    const [, itsStem, itsSequence] = INCREMENT.exec(name) ?? [];
+    const isLater = itsStem === stem && Number(itsSequence) > Number(sequence);
+    return isLater && (fs.stat(fs.join(directory, name))?.bytes ?? 0) > 0;
+  });
 }
 
 function badManifest(path: string, problem: string): NokvError {

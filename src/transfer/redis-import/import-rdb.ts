@@ -43,8 +43,10 @@ export interface SurveyOptions extends PassOptions {
   readonly isForCluster: boolean;
   /** Called once for each key that cannot be stored. It may throw. */
   readonly onUnsupported: (key: KeyStart, what: string) => void;
-  /** Called for other content that is left out: module state, and libraries that do not load. */
+  /** Called for the state that a module keeps outside keys, which is left out. */
   readonly onExtra: (what: string) => void;
+  /** Called for each function library that does not load. It may throw. */
+  readonly onBadLibrary: (problem: string) => void;
 }
 
 export interface Survey {
@@ -129,13 +131,13 @@ function addInParts(writer: KeyWriter, { value }: StringItem): void {
 }
 
 /** Returns the library, or nothing if it does not load. */
-function loadLibrary(loader: ImportLoader, text: Buffer, { onExtra }: SurveyOptions): LoadedLibrary[] {
+function loadLibrary(loader: ImportLoader, text: Buffer, { onBadLibrary }: SurveyOptions): LoadedLibrary[] {
   try {
     return [loader.load(parseLibrary(Buffer.from(text), loader.sha1))];
   } catch (error) {
     if (!(error instanceof RedisError)) throw error;
     const name = /name=["']?(\w+)/i.exec(text.toString('latin1', 0, 200))?.[1];
-    onExtra(`the function library ${name ?? 'without a name'}: ${reasonOf(error)}`);
+    onBadLibrary(`the function library ${name ?? 'without a name'}: ${reasonOf(error)}`);
     return [];
   }
 }

@@ -5,7 +5,7 @@ import { readPemFile } from '../../env/input-file.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import { openClusterStore, openDatabaseStore, optionsOf, type RedisStore } from '../../node/redis/redis-store.js';
 import { type RowPlace, workdirOf } from '../rows/open-rows.js';
-import { type AofFiles, findAofFiles } from './aof-files.js';
+import { type AofFiles, findAofFiles, isBaseFile } from './aof-files.js';
 import { type Download, download, type DownloadOptions } from './download.js';
 import type { RedisUrl } from './redis-url.js';
 import { type AofSource, type Replayed, replayAof, type ReplayOptions } from './replay-aof.js';
@@ -43,6 +43,11 @@ export async function openTarget(flags: TargetFlags): Promise<RedisStore> {
 /** Returns the files of an append-only file, or undefined if `path` is something else. @throws as `findAofFiles` */
 export function aofFilesOf(path: string): AofFiles | undefined {
   return findAofFiles(createNodeEnv().fs, path);
+}
+
+/** Calls `isBaseFile` on this machine. */
+export function isAofBaseFile(path: string): boolean {
+  return isBaseFile(createNodeEnv().fs, path);
 }
 
 /** Calls `replayAof` on this machine. */

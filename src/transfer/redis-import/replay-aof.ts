@@ -27,7 +27,7 @@ export interface AofSource extends RdbSource {
   chunks(start?: number): AsyncIterable<Uint8Array>;
 }
 
-export interface ReplayOptions extends Pick<SurveyOptions, 'signal' | 'onUnsupported' | 'onExtra'> {
+export interface ReplayOptions extends Pick<SurveyOptions, 'signal' | 'onUnsupported' | 'onExtra' | 'onBadLibrary'> {
   /** An empty directory, which the caller removes afterwards. */
   readonly scratch: string;
   /** Called with the number of bytes that have been replayed. */

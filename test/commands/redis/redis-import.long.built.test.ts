@@ -7,12 +7,14 @@ import { createNodeEnv } from '../../../src/env/node-env.js';
 import { openDatabaseStore } from '../../../src/node/redis/redis-store.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
 import { hasRedis, RedisProcess as RealRedis } from '../../redis/commands/redis-process.js';
+import { request } from '../../redis/gateway-fixture.js';
 import { askBackend, askRedis, bytesOf, contentsOf, fillSample } from '../../redis/rdb/sample-data.js';
 import { freePort } from '../../support/ports.js';
 import { nokv } from '../support/in-thread.js';
 import { exchange, RedisProcess, TLS_CERT, TLS_KEY } from '../support/redis-process.js';
 
 const LIBRARY = "#!lua name=jobs\nredis.register_function('answer', function() return 42 end)";
+const MARKED_BASE = bytesOf("'REDIS0010' fa 08'aof-base' 01'1' 00 01'a' 01'b' ff 0000000000000000");
 
 async function contentsIn(workdir: string, db: number): Promise<Record<string, string>> {
   const store = await openDatabaseStore(createNodeEnv(), workdir, {});
@@ -30,6 +32,37 @@ describe('nokv redis import', () => {
     expect([refused.status === 0, existsSync(workdir)]).toEqual([false, false]);
     expect(nokv([...args, '--skip-unsupported']).stdout).toMatch(/^1 key, .* 1 unsupported key left out/);
     expect(await contentsIn(workdir, 0)).toEqual({ a: 'string -1 "b"' });
+  });
+
+  it.each([
+    ['by its name', 'a.aof.1.base.aof', request('SET', 'a', 'b')],
+    ['by its mark', 'dump.rdb', MARKED_BASE],
+    ['by the manifest beside it', 'old.aof', request('SET', 'a', 'b')],
+  ])('recognizes the base file of an AOF %s, and imports it only if told to', (_, name, content) => {
+    const directory = temporaryDirectory();
+    const [file, workdir] = [join(directory, name), join(directory, 'data')];
+    writeFileSync(file, content);
+    writeFileSync(join(directory, 'old.aof.manifest'), 'file old.aof seq 1 type b\n');
+    const args = ['redis', 'import', file, '--workdir', workdir];
+    expect(nokv(args)).toMatchObject({ status: 2, stderr: expect.stringMatching(/only the base file.*--base-only/s) });
+    expect(existsSync(workdir)).toBe(false);
+    expect(nokv([...args, '--base-only'])).toMatchObject({ status: 0, stdout: expect.stringMatching(/^1 key/) });
+  });
+
+  it('takes a base file to which the later commands were appended', () => {
+    const file = join(temporaryDirectory(), 'joined.aof');
+    writeFileSync(file, Buffer.concat([MARKED_BASE, Buffer.from(request('SET', 'c', 'd'))]));
+    expect(nokv(['redis', 'import', file, '-w', temporaryDirectory()]).stdout).toMatch(/^2 keys/);
+  });
+
+  it('refuses a function library that does not load, unless told to skip it', () => {
+    const directory = temporaryDirectory();
+    const [file, workdir] = [join(directory, 'dump.rdb'), join(directory, 'data')];
+    writeFileSync(file, bytesOf("'REDIS0010' f5 04'#!js' 00 01'a' 01'b' ff 0000000000000000"));
+    const args = ['redis', 'import', file, '--workdir', workdir];
+    expect(nokv(args).stderr).toMatch(/function library.*--skip-unsupported/s);
+    expect(existsSync(workdir)).toBe(false);
+    expect(nokv([...args, '--skip-unsupported']).stdout).toMatch(/^1 key, .* 1 record of functions/);
   });
 
   it('scans a server that gives no snapshot, over TLS and with a password', async () => {
@@ -73,7 +106,7 @@ describe('nokv redis import', () => {
   });
 
   it.runIf(hasRedis()).each(['yes', 'no'])(
-    'replays the AOF directory of Redis with aof-use-rdb-preamble %s, and warns of a lone base file',
+    'replays the AOF directory of Redis with aof-use-rdb-preamble %s, and refuses a lone base file',
     async (preamble) => {
       const server = await RealRedis.start('--enable-debug-command', 'yes');
       onTestFinished(() => server.stop());
@@ -106,9 +139,9 @@ describe('nokv redis import', () => {
       const base = readdirSync(directory).find((name) => name.includes('.base.'))!;
       const copy = join(temporaryDirectory(), preamble === 'yes' ? 'dump.rdb' : base);
       copyFileSync(join(directory, base), copy);
-      const lone = nokv(['redis', 'import', copy, '-w', temporaryDirectory()]);
-      expect([lone.status, lone.stdout]).toEqual([0, expect.stringMatching(/^2 keys/)]);
-      expect(lone.stderr).toContain('all later writes are missing');
+      const lone = ['redis', 'import', copy, '-w', temporaryDirectory()];
+      expect(nokv(lone)).toMatchObject({ status: 2, stderr: expect.stringContaining('--base-only') });
+      expect(nokv([...lone, '--base-only'])).toMatchObject({ status: 0, stdout: expect.stringMatching(/^2 keys/) });
     },
   );
 });

@@ -56,6 +56,7 @@ async function importFile(backend: Backend, file: Buffer, settings: Settings = {
     isForCluster,
     onUnsupported: ({ key }, what) => leftOut.push(`${String(key)}: ${what}`),
     onExtra: (what) => leftOut.push(what),
+    onBadLibrary: (what) => leftOut.push(what),
   };
   const survey = await surveyForTarget(backend, sourceWith(), await surveyRdb(sourceWith(), options), options);
   const counts = await writeRdb(backend, sourceWith(settings.nearEnd), survey, {

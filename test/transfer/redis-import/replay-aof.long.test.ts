@@ -36,7 +36,7 @@ async function importAof(...contents: Buffer[]) {
   const say = (text: string): void => void said.push(text);
   const options = {
     ...{ signal: new AbortController().signal, onProgress: () => undefined, onlyDb: undefined },
-    ...{ onUnsupported: () => undefined, onExtra: say, onBadCommand: say, onWarning: say },
+    ...{ onUnsupported: () => undefined, onExtra: say, onBadLibrary: say, onBadCommand: say, onWarning: say },
     ...{ scratch: '/scratch', isForCluster: false, keepsExisting: false },
   };
   const rdb = await replayAof(env, contents.map(sourceOf), options, async ({ chunks }) => {
@@ -75,6 +75,40 @@ it('counts the relative expiry of a field from the present', async () => {
     logOf('HSET h a 1 b 2', 'HEXPIRE h 1000 FIELDS 1 a', 'HPEXPIRE h 1000000 FIELDS 1 b'),
   );
   expect(await askBackend(backend)('HTTL', 'h', 'FIELDS', 2, 'a', 'b')).toEqual([1000, 1000]);
+});
+
+it('replays the forms of HSETEX and HGETDEL that Redis 8.8 and Valkey 9.1 log', async () => {
+  const { backend, said } = await importAof(
+    logOf(
+      `HSETEX h PXAT ${FUTURE} FIELDS 3 kept 1 reset 1 taken 1`,
+      'HSETEX h KEEPTTL FIELDS 2 fresh 1.5 kept 2.5',
+      'HSETEX h FXX FIELDS 1 reset 2',
+      `HSETEX h FNX FIELDS 1 PXAT FIELDS PXAT ${FUTURE + 1}`,
+      'HSETEX h PXAT 9 FIELDS 2 gone 1 saved 1',
+      'HSETEX h FIELDS 1 gone 2 keepttl',
+      'HPERSIST h FIELDS 1 saved',
+      'HGETDEL h FIELDS 2 taken absent',
+    ),
+  );
+  const ask = askBackend(backend);
+  const fields = ['kept', 'fresh', 'reset', 'PXAT', 'saved', 'gone', 'taken'];
+  expect(said).toEqual([]);
+  expect(String(await ask('HMGET', 'h', ...fields))).toBe('2.5,1.5,2,FIELDS,1,,');
+  expect(await ask('HPEXPIRETIME', 'h', 'FIELDS', 7, ...fields)).toEqual([FUTURE, -1, -1, FUTURE + 1, -1, -2, -2]);
+});
+
+it.each([
+  'HSETEX',
+  'HSETEX h FIELDS 2 a 1',
+  'HSETEX h FIELDS 1 a 1 PXAT',
+  'HSETEX h NEW FIELDS 1 a 1',
+  'HSETEX h KEEPTTL PXAT 9 FIELDS 1 a 1',
+  'HGETDEL h FIELDS 1 a b',
+])('names %j as a command that it cannot run', async (command) => {
+  expect(await importAof(logOf(command))).toMatchObject({
+    said: [expect.stringContaining('syntax error')],
+    counts: { added: 0 },
+  });
 });
 
 it('leaves out a cut end of the last file, and refuses one elsewhere', async () => {
@@ -121,5 +155,9 @@ it('finds the files of a manifest in order, and refuses a missing or foreign one
   );
   expect(() => pathsOf('file lost seq 1 type i\n')).toThrow('lost is missing');
   expect(() => pathsOf('file ../other seq 1 type i\n')).toThrow('a line is invalid');
+  // A manifest that was copied before a rewrite began lacks the file with the later writes.
+  writeFileSync(join(directory, 'a.2.incr.aof'), logOf('SET a 1'));
+  expect(() => pathsOf('file a.1.incr.aof seq 1 type i\n')).toThrow('it lacks the later file a.2.incr.aof');
+  expect(pathsOf('file a.2.incr.aof seq 2 type i\n')).toHaveLength(1);
   expect(() => findAofFiles(fs, paths[1]!)).toThrow('only the latest writes');
 });
