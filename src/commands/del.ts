@@ -71,6 +71,10 @@ export default class Del extends BaseCommand<typeof Del> {
       description: 'do not ask for confirmation of --prefix',
       env: 'NOKV_DELETE_YES',
     }),
+    'with-collections': toggle({
+      description: 'let a binary --prefix delete the collections whose stored keys it covers',
+      env: 'NOKV_DELETE_WITH_COLLECTIONS',
+    }),
     durability: durabilityFlag(),
     options: optionsFlag,
     'key-format': keyFormatFlag(),
@@ -167,7 +171,11 @@ export default class Del extends BaseCommand<typeof Del> {
             if (owner === undefined) continue;
             // A longer prefix selects only a part of one collection, so its first key stands for all of them.
             if (isFirst && prefix.length > owner.internalBytes) await refuseRawWrites(store, flags, 'delete', [key]);
-            if (Buffer.compare(key, owner.definitionKey) === 0) dropped.push(owner);
+            const isDefinition = Buffer.compare(key, owner.definitionKey) === 0;
+            if (isDefinition) dropped.push(owner);
+            // The prefix of a collection's plain rows names that collection. It is one byte shorter than the internal one.
+            const isUnnamed = prefix.length < owner.internalBytes - 1;
+            if ((isDefinition || isUnnamed) && !flags['with-collections']) throw coversCollection(owner);
           }
         }
       });
@@ -189,4 +197,12 @@ export default class Del extends BaseCommand<typeof Del> {
       await store.close();
     }
   }
+}
+
+function coversCollection({ path }: KeyOwner): NokvError {
+  // The record of the root's encodings is stored among the collections, and has no path.
+  const what = path.length === 0 ? 'the stored keys of collections' : `the collection ${formatPath(path)}`;
+  return new NokvError('NOKV_INVALID', `Cannot delete: the prefix covers ${what}`, {
+    hint: 'Nothing was deleted. Give a longer prefix, or --with-collections to delete the collections too',
+  });
 }

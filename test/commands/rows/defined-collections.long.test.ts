@@ -244,8 +244,11 @@ it.each<Shape>(['a workdir', 'a cluster'])('refuses the stored keys on %s', asyn
   await program((db) => db.put(storedKey(['users'], 'k'), 'v', { keyEncoding: 'stored' }));
   expectFailure(await run(IndexCheck, ''), 4, `--prefix ${hexOf(['users'])} --key-format hex`);
   expect((await raw(Del, `--yes --prefix ${hexOf(['users'])} --key-format hex`)).status).toBe(0);
+  for (const prefix of ['ff', `${hexOf(['users']).slice(0, -2)}fe`]) {
+    expectFailure(await raw(Del, `--yes --prefix ${prefix} --key-format hex`), 2, '--with-collections');
+  }
   await verify();
-  expectFailure(await raw(Del, '--yes --prefix ffff --key-format hex'), 0, 'collection users, with');
+  expectFailure(await raw(Del, '--yes --prefix ffff --key-format hex --with-collections'), 0, 'collection users, with');
   expect((await raw(Count, '')).stdout).toBe('0\n');
 });
 
