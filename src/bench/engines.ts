@@ -11,7 +11,6 @@ import { LmdbEngine } from './engines/lmdb.js';
 import { loadModule } from './engines/load-module.js';
 import { NullEngine } from './engines/null-engine.js';
 import { RocksDbJsEngine } from './engines/rocksdb-js.js';
-import { RocksDbEngine } from './engines/rocksdb.js';
 import type { BenchMachine } from './machine.js';
 import { invalid } from './workloads.js';
 
@@ -21,7 +20,6 @@ export const ENGINE_NAMES = [
   'nokv-skiplist',
   'classic-level',
   'lmdb',
-  'rocksdb',
   'rocksdb-js',
   'null',
 ] as const;
@@ -29,14 +27,20 @@ export const ENGINE_NAMES = [
 export type EngineName = (typeof ENGINE_NAMES)[number] | 'cluster';
 
 /** Packages of their own, which may not be installed. */
-const RIVALS: readonly EngineName[] = ['classic-level', 'lmdb', 'rocksdb', 'rocksdb-js'];
-const WITHOUT_TRANSACTIONS: readonly EngineName[] = ['classic-level', 'rocksdb'];
+const RIVALS: readonly EngineName[] = ['classic-level', 'lmdb', 'rocksdb-js'];
+const WITHOUT_TRANSACTIONS: readonly EngineName[] = ['classic-level'];
 
-/** "nokv,lmdb,null", each once, in this order. @throws NokvError NOKV_INVALID. */
+/**
+ * Parses a list such as "nokv,lmdb,null", and returns each engine once, in that order. `rocksdb` selects `rocksdb-js`.
+ * @throws NokvError NOKV_INVALID
+ */
 export function parseEngines(text: string): EngineName[] {
   const chosen: EngineName[] = [];
   for (const part of text.split(',')) {
-    const name = part.trim().toLowerCase();
+    const name = part
+      .trim()
+      .toLowerCase()
+      .replace(/^rocksdb$/, 'rocksdb-js');
     if (name === '') continue;
     if (!isEngineName(name)) {
       const closest = closestName(name, ENGINE_NAMES);
@@ -105,8 +109,6 @@ export async function makeEngine(
       return new ClassicLevelEngine(machine, moduleDirectory);
     case 'lmdb':
       return new LmdbEngine(moduleDirectory);
-    case 'rocksdb':
-      return new RocksDbEngine(machine, moduleDirectory);
     case 'rocksdb-js':
       return new RocksDbJsEngine(machine, moduleDirectory);
     case 'null':

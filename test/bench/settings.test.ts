@@ -141,11 +141,12 @@ describe('the name of a property file', () => {
 describe('parseEngines', () => {
   it('returns the names in order, without duplicates', () => {
     expect(parseEngines('null, LMDB,null')).toEqual(['null', 'lmdb']);
+    expect(parseEngines('rocksdb,rocksdb-js')).toEqual(['rocksdb-js']);
   });
 
   it('refuses an engine without transactions', () => {
     expect(() => checkTransactions(['nokv', 'lmdb', 'null', 'cluster'])).not.toThrow();
-    expect(() => checkTransactions(['nokv', 'rocksdb'])).toThrow('rocksdb has no transactions');
+    expect(() => checkTransactions(['nokv', 'classic-level'])).toThrow('classic-level has no transactions');
   });
 
   it('names the engines that read on one thread, and refuses a run with only those', () => {
@@ -154,7 +155,7 @@ describe('parseEngines', () => {
   });
 
   it('refuses an unknown name with a suggestion, and an empty list', () => {
-    expect(() => parseEngines('rocksbd')).toThrow('did you mean "rocksdb"?');
+    expect(() => parseEngines('rocksbd-js')).toThrow('did you mean "rocksdb-js"?');
     expect(() => parseEngines(' ,')).toThrow('no engines selected');
   });
 });

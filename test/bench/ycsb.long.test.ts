@@ -11,7 +11,6 @@ import { LmdbEngine } from '../../src/bench/engines/lmdb.js';
 import { loadModule, runsHere } from '../../src/bench/engines/load-module.js';
 import { NokvEngine } from '../../src/bench/engines/nokv.js';
 import { RocksDbJsEngine } from '../../src/bench/engines/rocksdb-js.js';
-import { RocksDbEngine } from '../../src/bench/engines/rocksdb.js';
 import { SILENT_PROGRESS } from '../../src/bench/machine.js';
 import { runEngine } from '../../src/bench/runner.js';
 import { parseWorkloads } from '../../src/bench/workloads.js';
@@ -221,27 +220,19 @@ describe('rivals', () => {
     ['classic-level', () => new ClassicLevelEngine(meter, '/')],
     ['lmdb', () => new LmdbEngine('/')],
   ];
-  // These add-ons are no devDependencies, because an install of nokv from Git would fetch them, and might compile them.
-  const packages: Partial<Record<EngineName, string>> = {
-    rocksdb: 'rocksdb@5.2.1',
-    'rocksdb-js': '@harperfast/rocksdb-js@2.15.0',
-  };
   if (IS_FULL || !runsHere('rocksdb-js')) rivals.push(['rocksdb-js', () => new RocksDbJsEngine(meter, directory)]);
-  if (IS_FULL || !runsHere('rocksdb')) rivals.push(['rocksdb', () => new RocksDbEngine(meter, directory)]);
 
   it.each(rivals)('%s runs every operation and loses nothing', async (name, make) => {
     if (!runsHere(name)) {
-      const problem = name === 'rocksdb' ? 'ends the process on this Node' : 'Node is too old';
-      await expect(checkInstalled([name], '/')).rejects.toThrow(problem);
+      await expect(checkInstalled([name], '/')).rejects.toThrow('Node is too old');
       return;
     }
     if (name === 'rocksdb-js') {
       await expect(checkInstalled([name], '/')).rejects.toMatchObject({
         hint: expect.stringContaining('"npm install @harperfast/rocksdb-js"'),
       });
-    }
-    if (name in packages) {
-      await promisify(exec)(`npm install --prefix . --ignore-scripts --no-audit ${packages[name]}`, {
+      // The add-on is no devDependency, because an install of nokv from Git would fetch it, and might compile it.
+      await promisify(exec)('npm install --prefix . --ignore-scripts --no-audit @harperfast/rocksdb-js@2.15.0', {
         cwd: directory,
       });
     }

@@ -10,8 +10,6 @@ import { platformFacts } from '../../env/process-facts.js';
 
 /** The packages of the engines that are not named like their package. */
 const PACKAGES = new Map([['rocksdb-js', '@harperfast/rocksdb-js']]);
-/** Engines whose native part ends the process when a later Node loads it, and the last one that can. */
-const LAST_NODE = new Map([['rocksdb', 20]]);
 /** Engines that do not support every Node that NoKV does, and the first one that they support. */
 const FIRST_NODE = new Map([['rocksdb-js', 22]]);
 
@@ -21,13 +19,8 @@ const FIRST_NODE = new Map([['rocksdb-js', 22]]);
  */
 export async function loadModule(name: string, directory: string): Promise<unknown> {
   if (!runsHere(name)) {
-    const first = FIRST_NODE.get(name);
-    const [problem, node] =
-      first === undefined
-        ? ['it ends the process on this Node', LAST_NODE.get(name)]
-        : ['this Node is too old for it', `${first} or later`];
-    throw new NokvError('NOKV_IO', `Cannot run engine ${name}: ${problem}`, {
-      hint: `Run it on Node ${node}, or leave it out of --engines`,
+    throw new NokvError('NOKV_IO', `Cannot run engine ${name}: this Node is too old for it`, {
+      hint: `Run it on Node ${FIRST_NODE.get(name)} or later, or leave it out of --engines`,
       details: { engine: name, node: platformFacts().nodeVersion },
     });
   }
@@ -51,5 +44,5 @@ export async function loadModule(name: string, directory: string): Promise<unkno
 /** False if the engine's package does not work in this version of Node. */
 export function runsHere(name: string): boolean {
   const major = Number.parseInt(platformFacts().nodeVersion.slice(1), 10);
-  return major >= (FIRST_NODE.get(name) ?? 0) && major <= (LAST_NODE.get(name) ?? major);
+  return major >= (FIRST_NODE.get(name) ?? 0);
 }

@@ -14,7 +14,6 @@
 import { type BenchEngine, type EngineOptions, touch } from '../engine.js';
 import type { BenchMachine } from '../machine.js';
 import { loadModule } from './load-module.js';
-import { BACKGROUND, THROTTLES, untilZero } from './rocksdb.js';
 
 interface Rows {
   getSync(key: string): Uint8Array | undefined;
@@ -35,6 +34,17 @@ interface RocksModule {
 }
 
 const BACKGROUND_THREADS = 2;
+const POLL_MS = 20;
+/** These properties are all 0 when writes are neither stopped nor slowed down. */
+const THROTTLES = ['rocksdb.is-write-stopped', 'rocksdb.actual-delayed-write-rate'];
+/** These properties are all 0 when nothing is left to do in the background. */
+const BACKGROUND = [
+  ...THROTTLES,
+  'rocksdb.mem-table-flush-pending',
+  'rocksdb.num-running-flushes',
+  'rocksdb.compaction-pending',
+  'rocksdb.num-running-compactions',
+];
 
 export class RocksDbJsEngine implements BenchEngine {
   readonly name = 'rocksdb-js';
@@ -102,11 +112,11 @@ export class RocksDbJsEngine implements BenchEngine {
   }
 
   unthrottled(): Promise<void> {
-    return untilZero(this.#machine, THROTTLES, (name) => this.#db.getDBIntProperty(name));
+    return this.#untilZero(THROTTLES);
   }
 
   idle(): Promise<void> {
-    return untilZero(this.#machine, BACKGROUND, (name) => this.#db.getDBIntProperty(name));
+    return this.#untilZero(BACKGROUND);
   }
 
   async close(): Promise<void> {
@@ -123,5 +133,9 @@ export class RocksDbJsEngine implements BenchEngine {
       });
     }
     return this.#lastSync;
+  }
+
+  async #untilZero(properties: readonly string[]): Promise<void> {
+    while (properties.some((name) => (this.#db.getDBIntProperty(name) ?? 0) > 0)) await this.#machine.sleep(POLL_MS);
   }
 }
