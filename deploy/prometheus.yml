@@ -6,7 +6,6 @@ rule_files: [nokv-rules.yml]
 scrape_configs:
   - job_name: nokv
     scheme: https
-    params: { released: ['0'] }
     # The certificate logs in as the user prometheus.
     tls_config:
       ca_file: certs/ca.pem

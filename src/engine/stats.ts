@@ -58,31 +58,7 @@ export interface LevelStats {
   readonly out_per_second: number | null;
   /** Number of ingested tables that no compaction has rewritten yet. */
   readonly external_tables: number;
-  /** The `ingest_*` fields describe a per-level ingest buffer, which this engine does not have. They are always 0. */
-  readonly ingest_tables: number;
-  readonly ingest_size_bytes: number;
-  readonly ingest_value_bytes: number;
-  readonly ingest_value_density: number;
-  readonly ingest_runs: number;
-  readonly ingest_ms: number;
-  readonly ingest_tables_compacted: number;
-  readonly ingest_merge_runs: number;
-  readonly ingest_merge_ms: number;
-  readonly ingest_merge_tables: number;
 }
-
-const NO_INGEST = {
-  ingest_tables: 0,
-  ingest_size_bytes: 0,
-  ingest_value_bytes: 0,
-  ingest_value_density: 0,
-  ingest_runs: 0,
-  ingest_ms: 0,
-  ingest_tables_compacted: 0,
-  ingest_merge_runs: 0,
-  ingest_merge_ms: 0,
-  ingest_merge_tables: 0,
-};
 
 /** The inputs of the level metrics other than the tables. A closed workdir has no counters. */
 export interface LevelSource {
@@ -120,7 +96,6 @@ export function levelStats(levels: readonly (readonly TableMeta[])[], source: Le
       in_per_second: flow?.inPerSecond ?? null,
       out_per_second: flow?.outPerSecond ?? null,
       external_tables: tables.filter((meta) => meta.seqBase !== undefined).length,
-      ...NO_INGEST,
     };
   });
 }
@@ -170,17 +145,7 @@ export function collectStats(input: StatsInput) {
     value_log: valueLogStats(segments, input),
     wal: walStats(input),
     disk: diskStats(core),
-    raft: {
-      group_count: 0,
-      lagging_groups: 0,
-      min_log_segment: 0,
-      max_log_segment: 0,
-      max_lag_segments: 0,
-      lag_warn_threshold: 0,
-      lag_warning: false,
-    },
     write: writeStats(input),
-    region: { total: 0, new: 0, running: 0, removing: 0, tombstone: 0, other: 0 },
     hot: core.hotKeys.stats(),
     cache: cacheStats(input),
     lsm: lsmStats(levels, state.tree.pruning.counters),
@@ -268,14 +233,6 @@ function compactionStats({ background, compaction }: StatsInput) {
     last_duration_ms: counters?.lastCompactionMs ?? 0,
     max_duration_ms: counters?.maxCompactionMs ?? 0,
     last_error: isError(error) ? error.message : null,
-    ingest_runs: 0,
-    ingest_merge_runs: 0,
-    ingest_ms: 0,
-    ingest_merge_ms: 0,
-    ingest_tables: 0,
-    ingest_merge_tables: 0,
-    value_weight: 0,
-    value_weight_suggested: 0,
     bytes_read: compaction?.counters.bytesRead ?? 0,
     bytes_written: compaction?.counters.bytesWritten ?? 0,
     dropped_shadowed: compaction?.counters.droppedShadowed ?? 0,
@@ -296,7 +253,6 @@ function valueLogStats(segments: readonly SegmentReport[], { core, compaction, b
     garbage_bytes: segments.reduce((sum, segment) => sum + segment.garbageBytes, 0),
     pending_collects: segments.filter((segment) => segment.verdict === 'collect').length,
     pending_deletes: segments.filter((segment) => segment.verdict === 'remove').length,
-    discard_queue: 0,
     reads: core.tree.valueLog.reads,
     read_bytes: core.tree.valueLog.readBytes,
     heads: {
@@ -306,10 +262,6 @@ function valueLogStats(segments: readonly SegmentReport[], { core, compaction, b
       gc_runs: compaction?.counters.gcRuns ?? 0,
       gc_scheduled: segments.filter((segment) => segment.verdict === 'collect').length,
       gc_active: background?.isCollecting === true ? 1 : 0,
-      gc_throttled: 0,
-      gc_skipped: 0,
-      gc_rejected: 0,
-      gc_parallelism: 1,
       head_updates: core.valueLog.segmentsStarted,
       segments_removed: compaction?.counters.gcSegmentsRemoved ?? 0,
       bytes_moved: compaction?.counters.valueLogBytesWritten ?? 0,
@@ -326,21 +278,7 @@ function walStats({ core, state }: StatsInput) {
     segment_count: core.tree.manifest.version.wals.size,
     active_size: state.active.wal?.bytes ?? 0,
     segments_removed: core.segmentsDeleted,
-    record_counts: {
-      entries: state.active.wal?.counts.records[1] ?? 0,
-      raft_entries: 0,
-      raft_states: 0,
-      raft_snapshots: 0,
-      other: 0,
-    },
-    segments_with_raft_records: 0,
-    removable_raft_segments: 0,
-    typed_record_ratio: 0,
-    typed_record_warning: false,
-    typed_record_reason: '',
-    auto_gc_runs: 0,
-    auto_gc_removed: 0,
-    auto_gc_last_unix: 0,
+    record_counts: { entries: state.active.wal?.counts.records[1] ?? 0 },
   };
 }
 
@@ -359,8 +297,6 @@ function writeStats({ core, queue, background }: StatsInput) {
     avg_batch_bytes: (counters?.bytes ?? 0) / groups,
     sync_count: counters?.syncs ?? 0,
     avg_request_wait_ms: ((counters?.stallMs ?? 0) + (counters?.delayedMs ?? 0)) / groups,
-    avg_vlog_ms: 0,
-    avg_apply_ms: 0,
     avg_sync_ms: (counters?.syncMs ?? 0) / Math.max(1, counters?.syncs ?? 0),
     avg_sync_batch: (counters?.groupsSynced ?? 0) / Math.max(1, counters?.syncs ?? 0),
     throttle_active: pressure !== undefined && pressure.mode !== 'none',
@@ -388,7 +324,6 @@ function cacheStats({ core }: StatsInput) {
     block_l0_hit_rate: rate(cache.hitsL0, cache.missesL0),
     block_l1_hit_rate: rate(cache.hitsOther, cache.missesOther),
     index_hit_rate: indexHitRate(cache, core.tableCache.stats().indexLoads),
-    iterator_reused: 0,
     row_hit_rate: rate(rows.hits, rows.misses),
     block: cache,
     rows,
@@ -412,8 +347,6 @@ export function lsmStats(levels: readonly LevelStats[], pruning?: PruningCounter
     value_density_max: densest,
     value_density_alert: densest > VALUE_DENSITY_ALERT,
     range_filter: {
-      point_candidates: 0,
-      point_pruned: 0,
       bounded_candidates: pruning?.candidates ?? 0,
       bounded_pruned: pruning?.pruned ?? 0,
       filter_candidates: pruning?.filterCandidates ?? 0,

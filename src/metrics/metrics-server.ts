@@ -2,7 +2,7 @@
  * The HTTP endpoint for metrics and profiles, which a process may start alongside its database:
  *
  *   /debug/vars                     expvar: {"cmdline", "memstats", "NoKV.Stats"}, which `nokv stats --expvar` reads
- *   /metrics                        Prometheus text; ?released=0 omits the legacy names (released-metrics.ts)
+ *   /metrics                        Prometheus text
  *   /debug/pprof/profile?seconds=N  CPU profile of the main thread (default 5, at most 300); stops if the client
  *                                   disconnects
  *   /debug/pprof/heap               heap snapshot
@@ -347,7 +347,7 @@ class Endpoint {
       case '/debug/vars':
         return send(response, 200, await this.#vars(caller), 'application/json');
       case '/metrics':
-        return send(response, 200, this.#metrics(url.searchParams), PROMETHEUS_TYPE);
+        return send(response, 200, this.#metrics(), PROMETHEUS_TYPE);
       case '/debug/pprof/profile':
         return this.#exclusive(response, () => this.#profile(url, response));
       case '/debug/pprof/heap':
@@ -371,9 +371,8 @@ class Endpoint {
     return own.join('') + INDEX;
   }
 
-  #metrics(query: PageQuery): string {
-    const stats = { ...this.#source.stats(), process: processMetrics() };
-    return prometheusText(stats, query.get('released') !== '0');
+  #metrics(): string {
+    return prometheusText({ ...this.#source.stats(), process: processMetrics() });
   }
 
   async #statsFor(caller: GateRequest): Promise<object> {

@@ -1,20 +1,14 @@
-/**
- * Formats the stats object as Prometheus text: the metrics of prometheus-metrics.ts, and the legacy ones of
- * released-metrics.ts.
- */
+/** Formats the stats object as Prometheus text, with the metrics of prometheus-metrics.ts. */
 
 import { METRICS } from './prometheus-metrics.js';
 import type { Labels, Metric, Sample } from './prometheus-sample.js';
-import { releasedText } from './released-metrics.js';
 
-/** `stats` may have a `process` field with process-wide metrics. `withReleased` includes the legacy names. */
-export function prometheusText(stats: object, withReleased = true): string {
+/** `stats` may have a `process` field with process-wide metrics. */
+export function prometheusText(stats: object): string {
   const reported = METRICS.map((metric) => [metric, metric.source(stats)] as const).filter(
     ([, samples]) => samples.length > 0,
   );
-  const text = reported.map(([metric, samples]) => textOf(metric, samples)).join('');
-  if (!withReleased) return text;
-  return text + releasedText(stats, new Set(reported.map(([{ name }]) => name)));
+  return reported.map(([metric, samples]) => textOf(metric, samples)).join('');
 }
 
 function textOf({ name, type, help }: Metric, samples: readonly Sample[]): string {

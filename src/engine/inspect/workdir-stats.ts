@@ -11,7 +11,7 @@ import { entryKind, KIND_RANGE_DELETE } from '../entry.js';
 import { HotRing } from '../hot/hot-ring.js';
 import { resolveOptions } from '../options.js';
 import { levelStats, lsmStats, replayEstimateMs, type WorkdirStats } from '../stats.js';
-import { WAL_BATCH, WAL_RAFT_ENTRIES, WAL_RAFT_HARD_STATE, WAL_RAFT_SNAPSHOT } from '../wal/format.js';
+import { WAL_BATCH } from '../wal/format.js';
 import { freeBytes } from '../write/free-bytes.js';
 import type { Inspection } from './open-inspection.js';
 import { segmentReports } from './value-log-report.js';
@@ -52,9 +52,7 @@ export function workdirStats(inspection: Inspection): WorkdirStats {
     value_log: valueLogStatsOf(inspection, options.valueLogGcRatio),
     wal: walStatsOf(inspection),
     disk: { free_bytes: freeBytesOf(inspection), reserve_bytes: null },
-    raft: NO_RAFT,
     write: NO_WRITE,
-    region: { total: 0, new: 0, running: 0, removing: 0, tombstone: 0, other: 0 },
     hot: { write_keys: [], write_ring: noRing(), read_keys: [], read_ring: noRing() },
     cache: cacheStatsOf(),
     lsm: { ...lsm, range_filter: unknown(lsm.range_filter) },
@@ -86,7 +84,6 @@ function valueLogStatsOf(inspection: Inspection, ratio: number): WorkdirStats['v
     garbage_bytes: sum((segment) => segment.garbageBytes),
     pending_collects: segments.filter((segment) => segment.verdict === 'collect').length,
     pending_deletes: segments.filter((segment) => segment.verdict === 'remove').length,
-    discard_queue: null,
     reads: null,
     read_bytes: null,
     heads: { '0': { fid: active?.fileNumber ?? null, offset: active?.bytes ?? null } },
@@ -94,10 +91,6 @@ function valueLogStatsOf(inspection: Inspection, ratio: number): WorkdirStats['v
       gc_runs: null,
       gc_scheduled: segments.filter((segment) => segment.verdict === 'collect').length,
       gc_active: null,
-      gc_throttled: null,
-      gc_skipped: null,
-      gc_rejected: null,
-      gc_parallelism: null,
       head_updates: null,
       segments_removed: null,
       bytes_moved: null,
@@ -106,7 +99,6 @@ function valueLogStatsOf(inspection: Inspection, ratio: number): WorkdirStats['v
 }
 
 function walStatsOf({ wals }: Inspection): WorkdirStats['wal'] {
-  const records = (type: number): number => wals.reduce((sum, wal) => sum + (wal.counts.records[type] ?? 0), 0);
   const bytes = wals.reduce((sum, wal) => sum + wal.length, 0);
   const active = wals.at(-1);
   return {
@@ -116,21 +108,7 @@ function walStatsOf({ wals }: Inspection): WorkdirStats['wal'] {
     segment_count: wals.length,
     active_size: active?.length ?? 0,
     segments_removed: null,
-    record_counts: {
-      entries: records(WAL_BATCH),
-      raft_entries: records(WAL_RAFT_ENTRIES),
-      raft_states: records(WAL_RAFT_HARD_STATE),
-      raft_snapshots: records(WAL_RAFT_SNAPSHOT),
-      other: 0,
-    },
-    segments_with_raft_records: 0,
-    removable_raft_segments: 0,
-    typed_record_ratio: 0,
-    typed_record_warning: false,
-    typed_record_reason: '',
-    auto_gc_runs: null,
-    auto_gc_removed: null,
-    auto_gc_last_unix: null,
+    record_counts: { entries: wals.reduce((sum, wal) => sum + (wal.counts.records[WAL_BATCH] ?? 0), 0) },
   };
 }
 
@@ -164,14 +142,6 @@ const NO_COMPACTION: WorkdirStats['compaction'] = {
   last_duration_ms: null,
   max_duration_ms: null,
   last_error: null,
-  ingest_runs: null,
-  ingest_merge_runs: null,
-  ingest_ms: null,
-  ingest_merge_ms: null,
-  ingest_tables: null,
-  ingest_merge_tables: null,
-  value_weight: 0,
-  value_weight_suggested: 0,
   bytes_read: null,
   bytes_written: null,
   dropped_shadowed: null,
@@ -181,16 +151,6 @@ const NO_COMPACTION: WorkdirStats['compaction'] = {
   moves: null,
   by_reason: {},
   latency: NO_LATENCY,
-};
-
-const NO_RAFT: WorkdirStats['raft'] = {
-  group_count: 0,
-  lagging_groups: 0,
-  min_log_segment: 0,
-  max_log_segment: 0,
-  max_lag_segments: 0,
-  lag_warn_threshold: 0,
-  lag_warning: false,
 };
 
 const NO_WRITE: WorkdirStats['write'] = {
@@ -204,8 +164,6 @@ const NO_WRITE: WorkdirStats['write'] = {
   avg_batch_bytes: null,
   sync_count: null,
   avg_request_wait_ms: null,
-  avg_vlog_ms: null,
-  avg_apply_ms: null,
   avg_sync_ms: null,
   avg_sync_batch: null,
   throttle_active: null,
@@ -237,7 +195,6 @@ function cacheStatsOf(): WorkdirStats['cache'] {
     block_l0_hit_rate: null,
     block_l1_hit_rate: null,
     index_hit_rate: null,
-    iterator_reused: null,
     row_hit_rate: null,
     block: {
       ...unknown(new BlockCache(0).stats()),

@@ -12,11 +12,8 @@ import { CorruptionError } from '../../base/errors.js';
 import { RECORD_TYPE_MAX } from '../../log/record-log.js';
 import { entryBytes, entryFault } from '../entry.js';
 
-/** Record types; on disk, frozen. */
+/** Record types; on disk, frozen. TYPE_NAMES has the others. */
 export const WAL_BATCH = 1;
-export const WAL_RAFT_ENTRIES = 2;
-export const WAL_RAFT_HARD_STATE = 3;
-export const WAL_RAFT_SNAPSHOT = 4;
 export const WAL_TYPE_MAX = 4;
 
 const TYPE_NAMES: readonly string[] = ['', 'batch', 'raft-entries', 'raft-hard-state', 'raft-snapshot'];

@@ -262,7 +262,7 @@ describe('db.followBackup', () => {
       await db.flush();
     }
     await env.clock.run(5000);
-    const metrics = prometheusText(db.stats(), false);
+    const metrics = prometheusText(db.stats());
     expect(Number(/^nokv_backup_log_lag_seconds (.+)$/m.exec(metrics)?.[1])).toBeGreaterThanOrEqual(5);
     env.fs.remove(TARGET);
     env.fs.rename('/away', TARGET);

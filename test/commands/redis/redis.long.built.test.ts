@@ -285,7 +285,7 @@ describe('nokv redis', () => {
     expect(run.stdout).toContain('Redis.Gateway commands=3 errors=1 active_conn=0 accepted_conn=1');
     const prometheus = await (await fetch(`${url}/metrics`)).text();
     expect(prometheus).toContain('# TYPE nokv_redis_commands_total counter\n');
-    expect(prometheus).toContain('nokv_redis_commands_per_operation_get 1\n');
+    expect(prometheus).toContain('nokv_redis_command_duration_seconds_count{command="get"} 1\n');
   });
 
   it('compat lists every command of Redis 7 with a reason where one is missing', () => {

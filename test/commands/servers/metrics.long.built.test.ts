@@ -10,7 +10,7 @@ const cluster = await startSmallCluster();
 
 /** Names of the metrics, suffixes of histograms included. */
 async function scraped(url: string): Promise<Set<string>> {
-  const text = await (await fetch(`${url}/metrics?released=0`)).text();
+  const text = await (await fetch(`${url}/metrics`)).text();
   return new Set([...text.matchAll(/^([a-z]\w*)/gm)].map(([name]) => name));
 }
 

@@ -104,9 +104,8 @@ describe('Db.stats().hot', () => {
       'ReadHotKeys:',
       '- key="plain" count=1 error=0 rate=1.0/s',
     ]);
-    const text = prometheusText(stats);
-    expect(text).toContain('# TYPE nokv_hot_write_ring_touches counter\nnokv_hot_write_ring_touches 2\n');
-    expect(text).toContain('# TYPE nokv_write_hot_key_limited counter\nnokv_write_hot_key_limited 1\n');
+    expect(stats.hot.write_ring?.touches).toBe(2);
+    expect(prometheusText(stats)).toContain('nokv_hot_key_refusals_total 1\n');
   });
 });
 
