@@ -4,6 +4,9 @@ import type { ObjectStore } from '../base/object-store.js';
 import { readFullBackups } from './log/bases.js';
 import type { LogCoverage } from './log/coverage.js';
 
+/** The default limit for a target with a change log. */
+export const LOG_LAG_MS_MAX = 3_600_000;
+
 /** The result of the option `maxLagMs` of `verifyBackups`. */
 export interface LagReport {
   /**

@@ -326,7 +326,7 @@ describe('refused with a reason', () => {
     await other.put('k', 'v');
     await other.backup(BACKUPS);
     await other.close();
-    await expect(restoreWith(env, BACKUPS, '/new')).rejects.toThrow('several databases');
+    await expect(restoreWith(env, BACKUPS, '/new')).rejects.toThrow('several histories');
     expect(await restoredRows(env.fs, 1)).toEqual(rowsOf(db));
   });
 

@@ -93,7 +93,7 @@ describe('prune', () => {
     host.loseVolume('/db');
     await host.backUp('/db', 50, 1, 1);
     expect(await host.prune(2)).toEqual([2, 3, 5, 6]);
-    await expect(restoreWith(host.env, BACKUPS, '/new')).rejects.toThrow('several databases');
+    await expect(restoreWith(host.env, BACKUPS, '/new')).rejects.toThrow('several histories');
   });
 
   it('follows one database through rewrites of its manifest and a restore to its place', async () => {

@@ -2,6 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { type Db, openDb } from '../../src/api/open.js';
+import { neededObjects, readCatalog } from '../../src/backup/catalog.js';
 import { recordName } from '../../src/backup/format.js';
 import { chainIds } from '../../src/backup/log/chain.js';
 import { chainName, chunkFolder } from '../../src/backup/log/layout.js';
@@ -180,6 +181,19 @@ describe('a prune by age', () => {
   );
 });
 
+describe('a prune', () => {
+  it.each([false, true])('keeps an older backup if the newest one is corrupt (dry run: %s)', async (dryRun) => {
+    const host = new Host();
+    await host.backUp([0, 1, 2]);
+    const store = await host.store();
+    const [, second, third] = (await readCatalog(store, undefined)).map((entry) => neededObjects(entry));
+    const own = third?.find(({ name }) => second?.every((one) => one.name !== name));
+    if (own === undefined) throw new Error('the newest backup has no file of its own');
+    await store.put(own.name, new Uint8Array(own.bytes));
+    expect(await host.prune(2, undefined, 1, { dryRun })).toMatchObject({ kept: [2, 3], removed: [1], damaged: [3] });
+  });
+});
+
 describe('a damaged log', () => {
   /** The log starts from backup 1, and backup 2 is no base. */
   async function logged() {
@@ -226,7 +240,7 @@ describe('a damaged log', () => {
     await host.damage(older, JUNK);
     expect(await host.restored('latest')).toEqual({
       day: 'logged 1',
-      warning: expect.stringContaining(older),
+      warning: undefined,
     });
   });
 
@@ -267,7 +281,8 @@ describe('the lag that verify checks', () => {
     const { isSound, lag } = await verify(host, 1);
     expect([isSound, lag?.isRecent]).toEqual([false, false]);
     expect(lag?.lagMs).toBeGreaterThan(DAY_MS - MINUTE_MS);
-    expect((await verifyWith(host.on(1), BACKUPS)).isSound).toBe(true);
+    expect(await verifyWith(host.on(1), BACKUPS)).toMatchObject({ isSound: false, lag: { isRecent: false } });
+    expect((await verifyWith(host.on(1), BACKUPS, { maxLagMs: Infinity })).isSound).toBe(true);
   });
 
   it('is that of the newest backup without a log, and must not be far below zero', async () => {

@@ -1,7 +1,7 @@
 /** The follower of a cluster continues its log exactly if the cluster still has the history that the log holds. */
 
 import { describe, expect, it } from 'vitest';
-import { planRestoreAt } from '../../src/backup/log/restore-plan.js';
+import { chooseSource } from '../../src/backup/restore/restore-source.js';
 import { openTarget } from '../../src/backup/target/target.js';
 import { verifyStore } from '../../src/backup/verify-backups.js';
 import { connectAndBackUp } from '../../src/cluster-backup/backup-cluster.js';
@@ -46,8 +46,8 @@ describe.each([[['n']], [[]]])('a cluster with the cuts %j', (cuts) => {
     expect(await keysAt(world, follower.checkpoint())).toEqual(['kept', 'z']);
     expect(await endsOf(world)).toEqual([expect.stringContaining('older copy'), undefined]);
     expect([...(await world.rowsAt(beforeMs)).keys()]).toEqual(['kept', 'taken back']);
-    const { warning } = await world.settled(planRestoreAt(world.store, 'latest'));
-    expect(warning).toMatch(/the changes up to .* \(restore it with --id 1 --at /);
+    const latest = world.settled(chooseSource(world.store, { at: 'latest' }));
+    await expect(latest).rejects.toThrow(/several histories.*--choose 1.*--choose 2/);
   });
 });
 

@@ -456,9 +456,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     name: 'embedded backup: "latest" ignores the backups of the cluster after a migration',
     scenario: 'embedded-backup',
     breaks: ['restored-whole'],
-    edits: [
-      edit('backup/history/newer-data.ts', '!isOlder(one)', '!isOlder(one) && isSameSource(one.source, chain.source)'),
-    ],
+    edits: [edit('backup/history/rivals.ts', 'isSameKind && backup.bytes === 0', 'true')],
   },
   {
     name: 'embedded backup: a prune by age removes the base from which its period begins',

@@ -58,7 +58,8 @@ async function lineageOf(chain: NewChain): Promise<Pick<ChainOrigin, 'ancestors'
   return { ancestors, firstCounter };
 }
 
-async function ifReadable<T>(reading: Promise<T>, signal: AbortSignal): Promise<T | undefined> {
+/** Returns undefined after an error that no retry can cure. */
+export async function ifReadable<T>(reading: Promise<T>, signal: AbortSignal): Promise<T | undefined> {
   try {
     return await reading;
   } catch (error) {

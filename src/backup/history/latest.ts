@@ -1,144 +1,139 @@
-/** Decides which source and which time a restore of the latest state means, or refuses. */
+/**
+ * Decides what a restore of the latest state means: the end of the newest change log, or a later full backup of the
+ * same source. It refuses if that state has a rival (rivals.ts), or if damage may hide a later state.
+ */
 
 import { NokvError } from '../../base/errors.js';
 import { isForbidden } from '../../base/files/file-access.js';
-import type { ObjectStore } from '../../base/object-store.js';
-import { timeText } from '../../base/text/time-text.js';
-import { formatBytes } from '../../base/text/units.js';
-import { ABANDONED_MS, type FullBackup, isSameSource, lostBaseOf } from '../log/bases.js';
+import { type FullBackup, isSameSource, lostBaseOf } from '../log/bases.js';
 import type { Chain } from '../log/chain.js';
+import { corruptLog } from '../log/chunk.js';
 import { type CoveredWindow, windowsOf } from '../log/coverage.js';
 import type { TargetInventory } from '../log/inventory.js';
-import { counterOf } from '../log/layout.js';
 import { notCovered } from '../log/not-covered.js';
-import { type LoggedState, type Plan, planIn } from '../log/plan.js';
+import { type Plan, planIn } from '../log/plan.js';
 import { hidingChainOf } from '../log/unreadable-log.js';
-import { howToRestore } from './alternatives-warning.js';
+import { backupIds } from '../target/target.js';
+import { chainsLeftBy, isBackupGivenUp, newestOf, readChoice } from './choice.js';
+import { isOfRestore } from './fork-point.js';
+import { type HistoryEnd, listStates } from './history-end.js';
+import { rivalsOf } from './rivals.js';
+import { unreachableWarning } from './unreachable.js';
 
-const SOURCES_SHOWN = 10;
+const NO_PATH = 'the log does not connect to its full backup';
 
-/** The end of a chain's last window. */
-interface LogEnd {
-  readonly chain: Chain;
-  readonly timeMs: number;
+export interface Latest {
+  readonly state: HistoryEnd;
+  /** Set if the source had later changes that no restore can reach. */
+  readonly warning: string | undefined;
 }
 
 /**
- * Returns the end of the last window, and its chain. It refuses if damage may hide later changes, because the caller
- * would otherwise take an older state for the last one. If the caller has named the full backup, only the chains that
- * it is a base of count.
- * @throws (rejects) NokvError NOKV_NOT_FOUND if no log can be restored, NOKV_INVALID if no source can be chosen;
- * CorruptionError
+ * Returns undefined if the target has no readable backup.
+ * @throws (rejects) NokvError NOKV_INVALID if the target has several histories; NOKV_CORRUPTION; the errors of the store
  */
-export async function latestOf(
+export async function latestOf(inventory: TargetInventory): Promise<Latest | undefined> {
+  const { store, signal } = inventory;
+  const choice = await readChoice(store, signal);
+  const left = await chainsLeftBy(choice, inventory.chains);
+  // The selected state stays the latest one until the database that was restored from it has stored a later one.
+  const chains = inventory.chains.filter((chain) => left.includes(chain) || chain.id === choice?.chain);
+  const backups = inventory.backups.filter(({ id }) => !isBackupGivenUp(choice, id) || id === choice?.backup);
+  const log = await logEndOf(inventory, undefined, chains);
+  const backup = newestOf(log === undefined ? backups : backups.filter((one) => isLater(one, log)));
+  const alone = log === undefined ? (backup ?? newestOf(inventory.backups)) : backup;
+  const state = alone === undefined ? log : { backup: alone };
+  if (state === undefined) return undefined;
+  await mustHideNoBackup(inventory, Math.max(state.backup.id, choice?.lastBackup ?? 0));
+  const rivals = await rivalsOf(inventory, choice, state);
+  // The follower could not confirm that the cluster still had the writes of this backup.
+  if (backup !== undefined && log?.chain.unproven.has(backup.sequence) === true) rivals.push(log);
+  if (rivals.length > 0) throw severalHistories(store.location, [state, ...rivals]);
+  return {
+    state,
+    warning: await unreachableWarning(
+      state,
+      chains.find((one) => one === inventory.chains.at(-1)),
+    ),
+  };
+}
+
+/**
+ * Returns the end of the last window of `chains`, or undefined if they have none. It refuses if damage may hide later
+ * changes, because the caller would otherwise take an older state for the last one. If the caller has named the full
+ * backup, only the chains that it is a base of count.
+ * @throws (rejects) NokvError NOKV_CORRUPTION; the errors of the store
+ */
+export async function logEndOf(
   inventory: TargetInventory,
   backupId: number | undefined,
-): Promise<{ readonly timeMs: number; readonly among: readonly Chain[] }> {
-  const { chains, unreadableRecords } = inventory;
+  chains: readonly Chain[] = inventory.chains,
+): Promise<Plan | undefined> {
+  const { unreadableRecords } = inventory;
   const isBackupNamed = backupId !== undefined;
   const backups = inventory.backups.filter(({ id }) => !isBackupNamed || id === backupId);
   const windows: CoveredWindow[] = [];
-  const ends: LogEnd[] = [];
+  let last: { readonly chain: Chain; readonly timeMs: number } | undefined;
   let damage: NokvError | undefined;
   for (const chain of chains) {
     const found = await windowsOf([chain], backups);
     windows.push(...found.windows);
     const timeMs = found.windows.at(-1)?.toMs;
     if (timeMs !== undefined) {
-      ends.push({ chain, timeMs });
-      damage = undefined;
+      last = { chain, timeMs };
+      damage = isBackupNamed ? undefined : chain.headProblem;
     } else if (isBackupNamed) {
       continue;
     }
     if (timeMs !== chain.tip?.end.checkpointMs) damage ??= found.problems[0] ?? unreadableRecords[0];
   }
-  const last = ends.at(-1);
   damage ??= await hidingChainOf(inventory, last?.chain);
   const [lost] = isBackupNamed ? [] : await lostBaseOf(chains, backups);
   damage ??= lost && (unreadableRecords.find(isForbidden) ?? lost);
-  if (last === undefined || damage !== undefined) {
-    const error = notCovered(inventory, 'the end of the log', windows, damage);
-    if (!isBackupNamed || backups.length === 0 || damage !== undefined) throw error;
-    const hint = `No change log continues backup ${backupId}; leave out the time to restore this backup alone`;
-    throw new NokvError(error.code, error.message, { hint, details: error.details });
-  }
-  await mustOutrankOthers(inventory, last.chain, ends);
-  return { timeMs: last.timeMs, among: [last.chain] };
+  if (damage !== undefined) throw notCovered(inventory, 'the end of the log', windows, damage);
+  if (last === undefined) return undefined;
+  const plan = await planIn(last.chain, backups, last.timeMs);
+  if (plan !== undefined) return plan;
+  // `windowsOf` has checked only the recent chunks, so an older one is missing.
+  const all = await windowsOf([last.chain], backups, Infinity);
+  throw notCovered(
+    inventory,
+    'the end of the log',
+    all.windows,
+    all.problems[0] ?? unreadableRecords[0] ?? corruptLog(NO_PATH, inventory.store.location),
+  );
 }
 
-/**
- * The newest log alone does not decide between sources, because it may be that of a program which has started on an
- * empty volume. Its source must also descend from each other source, or have been logged before it.
- */
-async function mustOutrankOthers(
-  { store, chains, backups }: TargetInventory,
-  newest: Chain,
-  ends: readonly LogEnd[],
-): Promise<void> {
-  const firstCounterOf = (ids: readonly string[]): number =>
-    chains
-      .filter(({ source }) => ids.includes(source.id))
-      .reduce((min, { id, origin }) => Math.min(min, origin?.firstCounter ?? counterOf(id)), Infinity);
-  const own = chains.filter(({ source }) => isSameSource(source, newest.source));
-  const lineage = [newest.source.id, ...own.flatMap(({ origin }) => origin?.ancestors ?? [])];
-  const first = firstCounterOf(lineage);
-  const bySource = new Map(ends.map((end) => [end.chain.source.id, end]));
-  if ([...bySource.keys()].every((id) => lineage.includes(id) || first < firstCounterOf([id]))) return;
-  const plans: Plan[] = [];
-  for (const { chain, timeMs } of bySource.values()) {
-    const plan = await planIn(chain, backups, timeMs);
-    if (plan !== undefined) plans.push(plan);
-  }
-  throw severalSources(store, plans);
+/** True if a full backup has a later state of the log's source than the end of that log. */
+function isLater(backup: FullBackup, { chain, backup: base, timeMs, end }: Plan): boolean {
+  const { id, source, createdMs, run, sequence, forkPoint } = backup;
+  if (id <= base.id || !isSameSource(source, base.source)) return false;
+  if (source.kind === 'cluster') return createdMs > timeMs;
+  // The sequence numbers of the database that has written the log decide without a clock (run-note.ts).
+  const isOfWriter = run === end.run || (!isOfRestore(forkPoint) && forkPoint?.chain === chain.id);
+  return isOfWriter && timeMs >= end.checkpointMs ? sequence > end.sequence : createdMs >= timeMs;
 }
 
-/** Returns the refusal to choose between these plans. It has what the operator needs for that choice. */
-export function severalSources({ location }: ObjectStore, plans: readonly Plan[]): NokvError {
-  // The first source is always shown, because a series of starts on an empty volume follows the real database.
-  const shown = plans.filter((_, i) => i === 0 || i > plans.length - SOURCES_SHOWN);
-  const items = shown.map(({ source, backup, timeMs, logBytes }) => {
-    const base = `${formatBytes(backup.bytes)} in backup ${backup.id} of ${timeText(backup.createdMs)}`;
-    const log = `${formatBytes(logBytes)} of changes`;
-    return `${source.kind} ${source.id} of ${source.name}, with ${base} and ${log} (${howToRestore(backup.id, timeMs)})`;
-  });
-  if (shown.length < plans.length) items.push(`${plans.length - shown.length} more`);
+/** Refuses if a backup with a higher id than `newestId` cannot be read, because it may be the latest state. */
+async function mustHideNoBackup(inventory: TargetInventory, newestId: number): Promise<void> {
+  const { store, signal, backups, unreadableRecords } = inventory;
+  const problem = unreadableRecords.at(-1);
+  if (problem === undefined) return;
+  const known = backups.map(({ id }) => id);
+  const hidden = (await backupIds(store, signal)).filter((id) => !known.includes(id));
+  if (hidden.some((id) => id > newestId)) throw problem;
+}
+
+function severalHistories(location: string, states: readonly HistoryEnd[]): NokvError {
+  const choices = listStates(states, ({ backup }) => `--choose ${backup.id}`);
   return new NokvError(
     'NOKV_INVALID',
-    `Cannot choose a log in ${location}: it has logs of several sources: ${items.join('; ')}`,
+    `Cannot restore the latest state: ${location} has several histories, and the newest one lacks changes of another: ${choices}`,
     {
-      hint: 'Choose by the sizes and times. The newest source may be that of a program which has started on an empty volume',
-      details: { directory: location },
-    },
-  );
-}
-
-/**
- * Refuses the end of a log if a later full backup of its source provably continues it, or was taken long after the
- * follower stopped.
- * @throws NokvError NOKV_INVALID
- */
-export function mustNotBeSuperseded(
-  { location }: ObjectStore,
-  { chain, backup, timeMs, end }: LoggedState,
-  backups: readonly FullBackup[],
-): void {
-  // A run sees only one history of a database (run-note.ts). Nothing gives that proof for a cluster's backup beyond the
-  // end of the log.
-  const continues = ({ source, run, sequence }: FullBackup): boolean =>
-    source.kind === 'database' && run === end.run && sequence > end.sequence;
-  const newer = backups.findLast(
-    (one) =>
-      one.id > backup.id &&
-      isSameSource(one.source, chain.source) &&
-      (one.createdMs > timeMs + ABANDONED_MS || continues(one)),
-  );
-  if (newer === undefined) return;
-  throw new NokvError(
-    'NOKV_INVALID',
-    `Cannot restore the latest state: the change log in ${location} ends at ${timeText(timeMs)}, and backup ${newer.id} is newer`,
-    {
-      hint: `Restore backup ${newer.id} of ${timeText(newer.createdMs)} by its id alone, or give the time at which the log ends`,
-      details: { directory: location, latestMs: timeMs, id: newer.id },
+      hint:
+        'Restore with --choose and the id of the right one, which records the choice in the target. The newest one may be that of a ' +
+        'drill, or of a start on an empty volume. To look at one first, give its id with --id, and add --at latest if it has changes',
+      details: { directory: location, choices: states.map(({ backup }) => backup.id).join(' ') },
     },
   );
 }

@@ -15,6 +15,7 @@ import { isJsonObject, type JsonObject, jsonLine, readObjectFile } from '../../b
 import { replaceTextSteps } from '../../base/files/replace-file.js';
 import { runOffThread, type SyncSteps } from '../../base/files/sync-steps.js';
 import { CHANGES_DIRECTORY, ORIGIN_NAME } from '../../engine/files/file-names.js';
+import { type Choice, decodeChoice } from './choice-record.js';
 import { decodeForkPoint, encodeForkPoint, type FollowerFork, type ForkPoint, isOfRestore } from './fork-point.js';
 
 /** A history forgets its oldest ancestors beyond this number. */
@@ -64,6 +65,8 @@ export interface Origin {
   readonly verified?: VerifiedBackup | undefined;
   /** The locations of the targets that have accepted a write of this workdir's follower, newest first. */
   readonly targets?: readonly string[] | undefined;
+  /** Set if the restore has left out other states of the target on purpose (choice.ts). */
+  readonly choice?: Choice | undefined;
 }
 
 /** What a chain records about the history before it. The fields stay valid when a prune removes earlier chains. */
@@ -187,6 +190,7 @@ export class OriginNote {
       continuation: decodeContinuation(fields['continuation']),
       verified: decodeVerified(fields['verified']),
       targets: 'targets' in fields ? textsOf(fields['targets']) : undefined,
+      choice: decodeChoice(fields['choice']),
     };
   }
 
@@ -221,7 +225,7 @@ export class OriginNote {
     yield* this.#writeSteps(origin);
   }
 
-  *#writeSteps({ ancestors, forkPoint, earlier, continuation, verified, targets }: Origin): SyncSteps {
+  *#writeSteps({ ancestors, forkPoint, earlier, continuation, verified, targets, choice }: Origin): SyncSteps {
     const text = jsonLine({
       database: this.#database,
       ancestors,
@@ -230,6 +234,7 @@ export class OriginNote {
       continuation,
       verified,
       targets,
+      choice,
     });
     yield* replaceTextSteps(this.#fs, this.#directory, ORIGIN_NAME, text);
   }
@@ -263,7 +268,7 @@ export class OriginNote {
     try {
       this.#fs.remove(this.#fs.join(this.#directory, ORIGIN_NAME));
     } catch (error) {
-      // An outdated note can cause a needless warning, but it hides none.
+      // An outdated note can cause a needless refusal, but it hides none.
       if (!(error instanceof IoError)) throw error;
     }
   }

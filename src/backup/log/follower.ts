@@ -39,6 +39,7 @@ import { restoredPointOf } from '../history/continuation.js';
 import { isOfRestore } from '../history/fork-point.js';
 import { mustNotEndEarly } from '../history/old-releases/early-ingests.js';
 import type { OriginNote } from '../history/origin.js';
+import { admitFollower } from '../history/restored-follower.js';
 import { ensureTarget } from '../target/target.js';
 import { BaseKeeper } from './base-keeper.js';
 import { backupsOf, isSameSource, readFullBackups } from './bases.js';
@@ -126,7 +127,8 @@ export interface LogFollower {
 /**
  * Locks the log of a target, and continues its newest chain or begins one. Later errors are logged and retried until
  * the follower is stopped. The caller closes the store and the source after `done`.
- * @throws (rejects) LockedError if another follower is running; the errors of the store and the source
+ * @throws (rejects) LockedError if another follower is running; NokvError NOKV_REFUSED for a restored database that
+ * lacks logged changes; the errors of the store and the source
  */
 export async function startFollower(
   env: Env,
@@ -423,6 +425,10 @@ class Follower implements LogFollower {
     await ensureTarget(this.#store, signal);
     this.#lock ??= await this.#lockLog();
     const earlier = await chainIds(this.#store, signal);
+    if (this.#store.chain === undefined) {
+      const starting = { store: this.#store, signal, source: this.#source.identity, earlier };
+      await admitFollower(starting, this.#options.originNote?.read());
+    }
     const newest = earlier.at(-1);
     const resumed = newest === undefined ? undefined : await this.#resume(newest);
     const writer = resumed ?? (await this.#begin(earlier));

@@ -1,7 +1,4 @@
-/**
- * The chains and the full backups of a target, which a restore reads once to choose a state and to look for
- * alternatives.
- */
+/** The chains and the full backups of a target, which a restore reads once to choose a state. */
 
 import type { NokvError } from '../../base/errors.js';
 import type { ObjectStore } from '../../base/object-store.js';

@@ -4,7 +4,7 @@
  */
 
 import { timeText } from '../../base/text/time-text.js';
-import { doubtText, joinWarnings } from '../history/doubts.js';
+import { doubtText } from '../history/doubts.js';
 import { type LogEnd, logEndAt } from '../history/log-end.js';
 import { earlyIngestBefore, withoutUndoneIngest } from '../history/old-releases/early-ingests.js';
 import { HoleFinder, holeWarning } from '../history/old-releases/sequence-holes.js';
@@ -31,10 +31,7 @@ export interface RestorePlan {
   readonly timeMs: number;
   readonly source: SourceIdentity;
   readonly chain: Pick<Chain, 'id' | 'source'>;
-  /**
-   * Set if nothing proves that the backup and the log have the same history, or if the target offers another plausible
-   * answer.
-   */
+  /** Set if nothing proves that the backup and the log have the same history. */
   readonly warning: string | undefined;
   /** Set once `changes` has ended, if the log of an earlier release may lack some of these changes. */
   readonly holeWarning: string | undefined;
@@ -90,7 +87,7 @@ export class Plan implements RestorePlan, LoggedState {
   readonly backupId: number;
   readonly timeMs: number;
   readonly source: SourceIdentity;
-  warning: string | undefined;
+  readonly warning: string | undefined;
   holeWarning: string | undefined;
   logBytes = 0;
   workdirFormat = 0;
@@ -114,10 +111,6 @@ export class Plan implements RestorePlan, LoggedState {
     this.backup = backup;
     this.chain = chain;
     this.end = end;
-  }
-
-  warn(warning: string | undefined): void {
-    this.warning = joinWarnings(this.warning, warning);
   }
 
   /** Chooses the chunks from the backup up to `last`. Returns false if the backup is not a base of that path. */

@@ -15,10 +15,9 @@ export interface RestoredBackup extends BackupInfo {
    */
   readonly compared?: BackupTotals;
   /**
-   * Present if the result may not be the state that the caller wants: the target offers another plausible answer to the
-   * request, nothing proves that the full backup and the change log have the same history, or an earlier release may
-   * have logged an ingest wrongly. Show it to the operator. It names the other answer by the flags `--id` and `--at`,
-   * which are the options `id` and `at` here.
+   * Present if the source had later changes that no restore can reach, if nothing proves that the full backup and the
+   * change log have the same history, or if an earlier release may have logged an ingest wrongly. Show it to the
+   * operator.
    */
   readonly warning?: string;
   /** Present if an earlier call had finished this restore, so that nothing was written. */
@@ -38,7 +37,7 @@ export function restoredBackupOf(
   { backup, log, doubt }: RestoreSource,
   compared: BackupTotals | undefined,
 ): RestoredBackup {
-  const warning = joinWarnings(log?.warning ?? doubt, log?.holeWarning);
+  const warning = joinWarnings(log?.warning, doubt, log?.holeWarning);
   return {
     ...(backup.kind === 'cluster' ? clusterInfoOf(backup.record) : infoOf(backup.record)),
     ...(log === undefined ? {} : { atMs: log.timeMs }),

@@ -30,8 +30,8 @@ export default class BackupPrune extends BaseCommand<typeof BackupPrune> {
     'A database at another path, or a new database at the same path, counts separately. A service that starts on an empty volume ' +
     'therefore never pushes out real backups. Files that no remaining backup needs are removed too, and so are those of ' +
     'interrupted backups. The change log stays from the oldest remaining backup on. A follower may keep running.\n\n' +
-    'A backup with a missing or wrongly sized file is reported and does not count, so an older one is kept as well. The command ' +
-    'reads no data; run `nokv backup verify` first to find other corruption. It exits with status 5 if a backup into the target ' +
+    'Before it removes a backup, the command verifies the newest one that it keeps of that database. A backup with a missing or ' +
+    'corrupt file is reported and does not count, so an older one is kept as well. It exits with status 5 if a backup into the target ' +
     'is running. If a change log cannot be read, it removes nothing and fails.';
   static override examples = [
     '<%= config.bin %> backup prune --from /mnt/backups/shop --keep-within 30d',

@@ -1,4 +1,4 @@
-import { custom, string } from '@oclif/core/flags';
+import { custom, integer, string } from '@oclif/core/flags';
 import { restoreBackup } from '../../backup/backups.js';
 import type { RestoreOptions } from '../../backup/restore/restore-workdir.js';
 import { NokvError, refineHint } from '../../base/errors.js';
@@ -29,8 +29,9 @@ const CORRUPT_HINT =
 export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
   static override summary = 'Restore a backup into a new workdir or an empty cluster.';
   static override description =
-    'The backup of a workdir and that of a cluster each restore into either. The command restores the newest full backup unless you ' +
-    'give --at or --id; --id is required if the target has backups of several databases. It never overwrites anything. To go back to ' +
+    'The backup of a workdir and that of a cluster each restore into either. Without --at and --id, the command restores the latest state: ' +
+    'the end of the change log, or a later full backup. If another history in the target has changes that this state lacks, it ' +
+    'refuses, and lists the values of --choose. It never overwrites anything. To go back to ' +
     'a backup, stop the process, move the old workdir aside, and restore into its place. Every file is checked, and a corrupt one ' +
     'stops the restore with status 6. A failed restore leaves nothing in a workdir. A cluster refuses all other clients until the ' +
     'restore has finished: run the same command again to continue, or give up with --abandon. Repeating a finished restore ' +
@@ -57,11 +58,18 @@ export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
     at: custom<number | 'latest'>({
       description:
         'restore the state at a time that the change log covers: a date, milliseconds since 1970, -10m, or "latest" for the end of ' +
-        'the log, or without a log the newest backup (default: the time of the full backup)',
+        'the log or a later full backup (default: latest, or with --id the time of that backup)',
       env: 'NOKV_RESTORE_AT',
       helpValue: 'TIME',
       parse: (text) => Promise.resolve(text === 'latest' ? text : parseTime(text, Date.now())),
     })(),
+    choose: integer({
+      description:
+        'restore this backup and the change log after it, and record in the target that its other histories are given up',
+      env: 'NOKV_RESTORE_CHOOSE',
+      helpValue: 'N',
+      min: 1,
+    }),
     'rate-limit': rateLimitFlag,
     'staging-dir': string({
       description: "with --cluster, the directory in which a workdir's backup is unpacked meanwhile",
@@ -86,7 +94,7 @@ export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
   override async run(): Promise<RestoreReport | { abandoned: boolean }> {
     const { flags } = this;
     if (flags.abandon) return this.#abandon();
-    const { from, id, at } = flags;
+    const { from, id, at, choose } = flags;
     if (from === undefined) {
       throw new NokvError('NOKV_INVALID', 'Missing required flag from', {
         hint: 'Give --from TARGET, or set NOKV_BACKUPS',
@@ -94,7 +102,7 @@ export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
     }
     const transfer = { ...targetOptionsOf(flags), bytesPerSecond: flags['rate-limit'] };
     const restored = await this.withProgress({ label: 'Restoring' }, (onProgress) =>
-      this.#restore(from, { ...transfer, id, at, signal: this.signal, onProgress }),
+      this.#restore(from, { ...transfer, id, at, choose, signal: this.signal, onProgress }),
     ).catch((error: unknown) => {
       throw refineHint(error, 'NOKV_CORRUPTION', CORRUPT_HINT);
     });

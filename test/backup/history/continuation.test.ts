@@ -171,18 +171,18 @@ describe('a database that was restored to the end of the log', () => {
     expect(await replays(site)).toEqual([true]);
   });
 
-  it('is named by a warning if the killed original comes back with higher sequence numbers', async () => {
+  it('is a rival if the killed original comes back with higher sequence numbers', async () => {
     const site = new Site();
     const { put, follow } = await site.open('/db');
     await follow();
     await put('a', 'a', 'a', 'a', 'a');
     await runCopyElsewhere(site, 'x');
     await site.run('/db');
-    expect(await site.answers(LATEST)).toEqual(['a', 'x']);
+    expect(await site.answers(LATEST)).toEqual(['refused', 'x', 'a']);
   });
 
   it.each(['closed', 'killed'])(
-    'is named by a warning about a full backup of the %s original, which has written more',
+    'is a rival of a full backup of the %s original, which has written more',
     async (end) => {
       const site = new Site();
       const { put, follow, close } = await site.open('/db');
@@ -192,10 +192,10 @@ describe('a database that was restored to the end of the log', () => {
       if (end === 'closed') await close();
       await runCopyElsewhere(site, 'x');
       await site.backUp('/db', ...Array<string>(9).fill('b'));
-      expect(await site.answers({})).toEqual(['a b', 'a x']);
+      expect(await site.answers({})).toEqual(['refused', 'a x', 'a b']);
       await redeploy(site, { id: 2 });
       await site.run('/db', 'c');
-      expect(await site.answers(LATEST)).toEqual(['a b c', 'a x']);
+      expect(await site.answers(LATEST)).toEqual(['a b c']);
     },
   );
 
@@ -230,7 +230,7 @@ describe('a restored database begins a new log', () => {
     expect(await site.answers(LATEST)).toEqual(['changed deleted later']);
   });
 
-  it('if release 0.9.0 has written the end of the log, so that a warning follows if the killed original comes back', async () => {
+  it('if release 0.9.0 has written the end of the log, so that a refusal follows if the killed original comes back', async () => {
     const site = new Site();
     const { put, follow } = await site.open('/db');
     await follow();
@@ -238,7 +238,7 @@ describe('a restored database begins a new log', () => {
     await asOfEarlierRelease(site);
     await runCopyElsewhere(site, 'x');
     await site.run('/db');
-    expect(await site.answers(LATEST)).toEqual(['a', 'x']);
+    expect(await site.answers(LATEST)).toEqual(['refused', 'x', 'a']);
   });
 
   it('if its restore has avoided the newest full backup, which is corrupt', async () => {
@@ -294,13 +294,13 @@ describe('a restored database begins a new log', () => {
     },
   );
 
-  it('if another copy has continued the log first', async () => {
+  it('unless another copy has continued the log first', async () => {
     const site = new Site();
     await site.run('/db', 'a');
     await redeploy(site);
     await runCopyElsewhere(site, 'x');
-    await site.run('/db', 'y');
-    expect(await site.answers(LATEST)).toEqual(['a y', 'a x']);
+    await expect(site.run('/db', 'y')).rejects.toMatchObject({ code: 'NOKV_REFUSED' });
+    expect(await site.answers(LATEST)).toEqual(['a x']);
   });
 
   it.each<[string, boolean, (timeMs: number) => RestoreOptions]>([

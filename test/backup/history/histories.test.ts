@@ -1,33 +1,29 @@
 /** Tables of histories, and the values that the rules of history return for them. */
 
 import { describe, expect, it } from 'vitest';
-import { findAlternatives } from '../../../src/backup/history/alternatives.js';
 import { decodeForkPoint, encodeForkPoint } from '../../../src/backup/history/fork-point.js';
+import { logEndOf } from '../../../src/backup/history/latest.js';
 import { lackedChains } from '../../../src/backup/history/omitted-changes.js';
+import { rivalsOf } from '../../../src/backup/history/rivals.js';
 import { encodeChain, openChains } from '../../../src/backup/log/chain.js';
 import { readInventory } from '../../../src/backup/log/inventory.js';
 import { chainName, counterOf } from '../../../src/backup/log/layout.js';
-import { planIn } from '../../../src/backup/log/plan.js';
-import { planRestoreAt } from '../../../src/backup/log/restore-plan.js';
 import { openTarget } from '../../../src/backup/target/target.js';
 import { SYSTEM_FAMILY } from '../../../src/requests/families.js';
 import { createFile } from '../../support/files.js';
-import { DAY_MS, LATEST, Site, TARGET } from './site-fixture.js';
+import { DAY_MS, Site, TARGET } from './site-fixture.js';
 
 const NOTE = '/db/changes/origin.json';
 
-/** Returns the alternatives to the latest state, each with the counter of its chain or the id of its backup. */
-async function alternativesOf(site: Site): Promise<string[]> {
-  const store = await openTarget(site.nextProcess(), TARGET);
-  const inventory = await readInventory(store, undefined);
-  const { chain: chosen, timeMs } = await planRestoreAt(store, 'latest');
-  const chain = inventory.chains.find(({ id }) => id === chosen.id);
-  const state = chain && (await planIn(chain, inventory.backups, timeMs));
-  if (state === undefined) throw new Error('the latest state has no plan');
-  return (await findAlternatives(inventory, LATEST, state)).flat().map((one) => {
-    if ('chain' in one) return `${one.kind} ${counterOf(one.chain.id)}`;
-    return 'backup' in one ? `${one.kind} ${one.backup.id}` : one.kind;
-  });
+/** Returns the rivals of the end of the log as if no choice had been made, by the counter of a chain or a backup's id. */
+async function rivalsIn(site: Site): Promise<string[]> {
+  const inventory = await readInventory(await openTarget(site.nextProcess(), TARGET), undefined);
+  const state = await logEndOf(inventory, undefined);
+  if (state === undefined) throw new Error('the log has no end');
+  const rivals = await rivalsOf(inventory, undefined, state);
+  return rivals.map(({ chain, backup }) =>
+    chain === undefined ? `backup ${backup.id}` : `log ${counterOf(chain.id)}`,
+  );
 }
 
 /** Writes a row after the change history has lapsed, so that the next follower begins a chain. */
@@ -50,7 +46,7 @@ async function forkBeforeBackup(site: Site): Promise<void> {
   await site.restore({ at: timeMs }, '/copy');
 }
 
-describe('the alternatives to the latest state', () => {
+describe('the rivals of the latest state', () => {
   const HISTORIES: [string, (site: Site) => Promise<unknown>, string[]][] = [
     ['one log', (site) => site.run('/db', 'a'), []],
     [
@@ -87,7 +83,7 @@ describe('the alternatives to the latest state', () => {
         await forkBeforeBackup(site);
         await site.run('/copy');
       },
-      ['backup 2', 'omitted-changes 1'],
+      ['log 1'],
     ],
     [
       'a fork that has overtaken a backup whose log a later follower has continued',
@@ -96,23 +92,23 @@ describe('the alternatives to the latest state', () => {
         await site.run('/db');
         await site.run('/copy', 'x', 'x', 'x', 'x');
       },
-      ['omitted-changes 1'],
+      ['log 1'],
     ],
     [
       'a start on an empty volume',
       async (site) => {
         await site.run('/db', 'a');
-        await site.run('/empty');
+        await site.run('/empty', 'x');
         await site.run('/db', 'b');
       },
-      ['other-log 2'],
+      ['log 2'],
     ],
   ];
 
   it.each(HISTORIES)('after %s', async (_, play, expected) => {
     const site = new Site();
     await play(site);
-    expect(await alternativesOf(site)).toEqual(expected);
+    expect(await rivalsIn(site)).toEqual(expected);
   });
 });
 

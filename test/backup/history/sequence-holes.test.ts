@@ -60,7 +60,7 @@ it.each([
   expect((await restoreWith(env, '/backups', '/latest', { at: 'latest' })).warning).toEqual(warning);
   await using db = await openDb(env, '/latest', TINY);
   expect(await db.count()).toBe(rows);
-  const { isSound, log } = await verifyWith(env, '/backups');
+  const { isSound, log } = await verifyWith(env, '/backups', { maxLagMs: Infinity });
   expect([isSound, log?.warnings?.[0]]).toEqual([true, warning]);
 });
 

@@ -4,6 +4,7 @@ import { openDb } from '../../../src/api/open.js';
 import { notedDatabase, OriginNote } from '../../../src/backup/history/origin.js';
 import { pruneWith } from '../../../src/backup/prune-backups.js';
 import { type RestoreOptions, restoreWith } from '../../../src/backup/restore/restore-workdir.js';
+import { hasCode } from '../../../src/base/errors.js';
 import { createDbEnv, text, TINY } from '../../engine/db-fixture.js';
 import { createFile } from '../../support/files.js';
 import { drive } from '../log/log-fixture.js';
@@ -74,19 +75,27 @@ export class Site {
     await note.write({ ancestors: [], forkPoint: note.read()?.forkPoint });
   }
 
-  /** Returns the keys of the restore, and those of each restore that its warning advises. */
+  /** Returns the keys of the restore or, if it refuses to choose, those of each state that it lists. */
   async answers(options: RestoreOptions) {
-    const { keys, warning } = await this.restore(options);
-    return [keys, ...(warning === undefined ? [] : await this.advised(warning))];
+    try {
+      const { keys, warning } = await this.restore(options);
+      return warning === undefined ? [keys] : [keys, `warning: ${warning}`];
+    } catch (error) {
+      if (!hasCode(error, 'NOKV_INVALID')) throw error;
+      return ['refused', ...(await this.listed((error as Error).message))];
+    }
   }
 
-  async advised(message: string) {
+  /** Restores each state that a message lists, without recording a choice. */
+  async listed(message: string) {
     const answers = [];
-    for (const [, id, at] of message.matchAll(/restore it with(?: --id (\d+))?(?: --at ([^)]+))?/g)) {
-      const time = at === undefined || at === 'latest' ? at : Date.parse(at);
-      answers.push((await this.restore({ id: id ? Number(id) : undefined, at: time })).keys);
+    for (const item of message.split('; ')) {
+      const [, flag, id, time] = /\(--(choose|id) (\d+)(?: --at ([^)]+))?\)/.exec(item) ?? [];
+      const isToEnd = time === 'latest' || (flag === 'choose' && item.includes('of changes'));
+      const at = isToEnd ? 'latest' : time === undefined ? undefined : Date.parse(time);
+      answers.push((await this.restore({ id: Number(id), at })).keys);
     }
-    return answers.length === 0 ? [`no advice: ${message}`] : answers;
+    return answers;
   }
 
   copy(from: string, to: string) {

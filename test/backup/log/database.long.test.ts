@@ -301,7 +301,7 @@ describe('db.followBackup', () => {
     await env.clock.run(1000);
     await db.backup(TARGET);
     expect(await pruneWith(env, TARGET, 1)).toMatchObject({ kept: [1, 3], keptForLog: [1] });
-    await expect(restored(env, 'latest')).rejects.toThrow('backup 3 is newer');
+    expect(await restored(env, 'latest')).toEqual({ state: stateOf(db), backupId: 3 });
     const endMs = (await windowsIn(env)).at(-1)?.toMs ?? 0;
     expect((await restored(env, endMs)).state).toEqual(['default a 1 1']);
   });

@@ -9,6 +9,7 @@ import { chainName, FOLDER_CHUNKS, headName, padded, unknownName } from '../../.
 import { backupsNeededByLog, pruneLog } from '../../../src/backup/log/prune-log.js';
 import { planRestoreAt } from '../../../src/backup/log/restore-plan.js';
 import { findStretches } from '../../../src/backup/replay/stretches.js';
+import { chooseSource } from '../../../src/backup/restore/restore-source.js';
 import { backupIds } from '../../../src/backup/target/target.js';
 import { verifyLog } from '../../../src/backup/verify-backups.js';
 import { IoError } from '../../../src/base/errors.js';
@@ -328,17 +329,21 @@ describe('a restore', () => {
     const { env, clock, store } = await logged(1);
     const other = await startFollower(env, store, new ScriptedCluster(clock, store, 8).source());
     await drive(clock, other.stop());
-    await expect(planRestoreAt(store, 'latest')).rejects.toMatchObject({ code: 'NOKV_INVALID' });
+    await expect(chooseSource(store, { at: 'latest' })).rejects.toMatchObject({ code: 'NOKV_INVALID' });
     expect((await planRestoreAt(store, 'latest', { backupId: 2 })).source.id).toBe('8');
   });
 
-  it('prefers the newer chain where a clock that was set back makes two overlap', async () => {
+  it('needs an id for a time where a clock that was set back makes two chains overlap', async () => {
     const made = await logged(20, { fullBackupEveryMs: 4000 });
     const { env, clock, store } = made;
     clock.jumpWall(-10_000);
     const times = await logAfterGap(made);
     const newest = (await backupIds(store)).at(-1);
-    for (const time of [...times, 'latest'] as const) expect((await planRestoreAt(store, time)).backupId).toBe(newest);
+    for (const time of times) {
+      await expect(planRestoreAt(store, time)).rejects.toThrow(`--id ${newest} --at`);
+      expect((await planRestoreAt(store, time, { backupId: newest })).timeMs).toBe(time);
+    }
+    expect((await chooseSource(store, { at: 'latest' })).backup.id).toBe(newest);
     expect((await planRestoreAt(store, 'latest')).timeMs).toBeLessThan(clock.nowMs());
     await clock.run(2000);
     expect((await coveredWindows(env, store)).lagMs).toBeGreaterThanOrEqual(2000);
@@ -364,7 +369,7 @@ describe('a restore', () => {
     expect(await cluster.checkRestore('latest')).toBe(1);
     clock.advance(86_400_000);
     await cluster.backUp();
-    await expect(cluster.checkRestore('latest')).rejects.toThrow('backup 3 is newer');
+    expect(await chooseSource(store, { at: 'latest' })).toMatchObject({ backup: { id: 3 }, log: undefined });
     expect((await planRestoreAt(store, 'latest', { backupId: 1 })).backupId).toBe(1);
   });
 

@@ -9,7 +9,7 @@ import { repairWorkdir } from '../../../src/transfer/salvage.js';
 import { realDisk } from '../../env/real-disk.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
 
-it('restores a database that was repaired twice, once without its manifest, and names the old one', async () => {
+it('restores a database that was repaired twice, once without its manifest', async () => {
   const directory = temporaryDirectory();
   const at = (name: string): string => join(directory, name);
   const run = async (name: string): Promise<void> => {
@@ -32,7 +32,7 @@ it('restores a database that was repaired twice, once without its manifest, and 
   const { warning } = await restoreWith(realDisk(), at('backups'), at('restored'), {
     at: 'latest',
   });
-  expect(warning).toMatch(/another change log, of .*old up to .* \(restore it with --id 1 --at /);
+  expect(warning).toBeUndefined();
   await using db = await openDb(realDisk(), at('restored'), {});
   expect(await db.count()).toBe(2);
 });

@@ -68,7 +68,7 @@ const envOn = (fs: MemFs): SimEnv =>
   createDbEnv(++processes, fs, { clock: new SimClock(new SimClock().nowMs() + YEAR_MS) });
 
 const verify = (fs: MemFs, options: VerifyOptions = {}): Promise<VerifyReport> =>
-  verifyWith(envOn(fs), TARGET, { ...REPLAY, ...options });
+  verifyWith(envOn(fs), TARGET, { ...REPLAY, maxLagMs: Infinity, ...options });
 
 const summaryOf = ({ replay }: VerifyReport): string[] => [
   ...(replay?.stretches ?? []).map(

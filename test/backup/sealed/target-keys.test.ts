@@ -311,7 +311,8 @@ describe('an encrypted target', () => {
     flip(fs, locationOf(store, chainName(chain)), 50);
     flip(fs, locationOf(store, headName(chain)), 50);
     expect((await verifyWith(env, BACKUPS, { backupKey: A })).log?.problems).toHaveLength(1);
-    expect(await restored(fs, { backupKey: A, at: 'latest' })).toEqual(rowsOf(db));
+    await expect(restored(fs, { backupKey: A })).rejects.toMatchObject({ code: 'NOKV_CORRUPTION' });
+    expect(await restored(fs, { backupKey: A, id: 2, at: 'latest' })).toEqual(rowsOf(db));
     expectSealed(fs, SECRET);
     await db.close();
   });

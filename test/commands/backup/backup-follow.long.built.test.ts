@@ -45,11 +45,11 @@ it('continues after kill -9, and stores the last writes when it is stopped', asy
   expect([...rows.values()]).toEqual(['while no follower ran', 'just before the end']);
 });
 
-it('leaves a target whose restore says what it omits, compares and cannot read', () => {
+it('leaves a target whose restore says what it applies, compares and cannot read', () => {
   const restore = (name: string, ...flags: string[]): Run =>
     nokv(['backup', 'restore', '--from', target, '--to', join(base, name), ...flags]);
-  expect(restore('full').stderr).toMatch(/^warning: .*restore it with --at latest/s);
-  const latest = restore('latest', '--at', 'latest');
+  const latest = restore('latest');
+  expect(latest.stdout).toContain('and the changes up to');
   expect(latest.stderr).not.toContain('warning');
   expect(latest.stdout).toContain('with the backup before the changes');
   expect(restore('local', '--at', '2026-12-24T18:00').stderr).toContain('hint: Write it with a time zone');

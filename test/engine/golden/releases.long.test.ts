@@ -62,7 +62,7 @@ async function expectRestore(
   await restoreWith(newEnv(), target, workdir, options);
   await using db = await openDb(newEnv(), workdir, TEXT);
   await checkGoldenRows(db, release, stages);
-  expect(await verifyWith(newEnv(), target)).toMatchObject({ isSound: true, damage: [] });
+  expect(await verifyWith(newEnv(), target, { maxLagMs: Infinity })).toMatchObject({ isSound: true, damage: [] });
 }
 
 function textOf(reply: RespReply): unknown {

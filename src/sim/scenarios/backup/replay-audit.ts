@@ -15,7 +15,7 @@ import { TARGET } from './backup-host.js';
  */
 export async function auditReplays({ world, counts }: SimRun, env: Env): Promise<void> {
   world.note('the log is replayed');
-  const options = { replay: true, tempDirectory: '/' };
+  const options = { replay: true, maxLagMs: Infinity, tempDirectory: '/' };
   const report = await verifyWith(env, TARGET, options, ENGINE).catch((error: unknown) => {
     if (hasCode(error, 'NOKV_NOT_FOUND')) return undefined;
     throw error;

@@ -4,7 +4,15 @@
  */
 
 import { describeWith, type TargetDescription } from '../../../backup/list-backups.js';
-import { chooseSource, type ChosenBackup, type RestoreChoice } from '../../../backup/restore/restore-source.js';
+import { openChains } from '../../../backup/log/chain.js';
+import { GONE_BACK } from '../../../backup/log/change-source.js';
+import { planRestoreAt } from '../../../backup/log/restore-plan.js';
+import {
+  chooseRequested,
+  chooseSource,
+  type ChosenBackup,
+  type RestoreChoice,
+} from '../../../backup/restore/restore-source.js';
 import { openTarget } from '../../../backup/target/target.js';
 import type { Env } from '../../../base/env.js';
 import { hasCode } from '../../../base/errors.js';
@@ -68,6 +76,25 @@ export class RestoreAudit {
   async restore(choice: RestoreChoice): Promise<Rows> {
     this.#copyDisk();
     return this.#restore(choice);
+  }
+
+  /**
+   * Restores the latest state. The target may ask for a choice only if the cluster has lost logged writes, and one
+   * choice must end that refusal. @throws Violation
+   */
+  async restoreLatest(): Promise<Rows> {
+    this.#copyDisk();
+    if ((await this.#baseOf({ at: 'latest' })) === undefined) {
+      await this.#call(async (env) => {
+        const store = await openTarget(env, TARGET);
+        const { chains } = await openChains(store);
+        if (!chains.some(({ endReason }) => endReason?.includes(GONE_BACK) === true)) {
+          throw new Violation('restored-whole', '"latest" is refused, although the cluster has lost no logged write');
+        }
+        await chooseRequested(env, store, { choose: (await planRestoreAt(store, 'latest')).backupId });
+      });
+    }
+    return this.#restore({});
   }
 
   /** Restores the end of a log whose cluster has had mixed disks since a time of the world. @throws Violation */

@@ -46,7 +46,7 @@ async function runRollback(run: SimRun): Promise<void> {
   host.isCalm = true;
   const live = await rowsOnceLogged(run, host, run.world.random('rollback'));
   await checkTarget(run, host);
-  if (!isSame(await audit.restore({ at: 'latest' }), live)) {
+  if (!isSame(await audit.restoreLatest(), live)) {
     throw new Violation('restored-whole', 'the end of the log differs from the cluster');
   }
   await audit.restoreSome();

@@ -6,7 +6,6 @@
 import { ByteDb } from '../../../../api/db.js';
 import { openMember } from '../../../../api/member-db.js';
 import { removeDirectorySteps } from '../../../../backup/restore/restore-directory.js';
-import { restoreWith } from '../../../../backup/restore/restore-workdir.js';
 import type { Env } from '../../../../base/env.js';
 import { runOffThread } from '../../../../base/files/sync-steps.js';
 import type { Prng } from '../../../../base/prng.js';
@@ -20,8 +19,8 @@ import { violationOf } from '../../../violation.js';
 import { scanRows } from '../../../workloads/values.js';
 import { EVENT_KINDS } from '../../../world/event-kind.js';
 import { type Program, SharedMachine } from '../../../world/shared-machine.js';
-import { TARGET } from '../backup-host.js';
 import { STEP_MS_MAX } from '../restores.js';
+import { restoreOrChoose } from './audit.js';
 import { SlowSyncs } from './slow-syncs.js';
 import { Timeline } from './timeline.js';
 
@@ -151,7 +150,7 @@ export class Application {
     const program = this.machine.start('restore');
     await this.call(program, `the restore of ${at} in place`, async (env) => {
       await runOffThread(removeDirectorySteps(env.fs, WORKDIR));
-      await restoreWith(env, TARGET, WORKDIR, { at }, ENGINE);
+      await restoreOrChoose(env, WORKDIR, { at }, this.timeline);
     });
     this.machine.kill(program);
     this.#run.counts.restores++;
@@ -171,6 +170,7 @@ export class Application {
       world.note('the power fails');
       counts.powerCuts++;
       // With the default durability, the cut may take no write that a caller, a watch, a backup or the log has got.
+      this.timeline.mayHaveForked ||= this.#options.durability === 'os';
       if (this.#options.durability === 'os') this.timeline.notePowerLoss();
       else this.timeline.expectNoLoss();
       this.machine.cutPower(pick(random, LOSE_UNSYNCED, { seed: random.u32(), tearPercent: 30 }));

@@ -1,17 +1,18 @@
 /**
  * Restores from a copy of the application's target. A restore must equal the database at the time that its result
- * names, and `latest` must refuse or warn if the target has a later state.
+ * names, and `latest` must be the last state of the target that can be restored. It may refuse only if the target has
+ * several histories.
  */
 
 import { describeWith } from '../../../../backup/list-backups.js';
 import { openChains } from '../../../../backup/log/chain.js';
 import type { RestoredBackup } from '../../../../backup/restore/restore-result.js';
-import type { RestoreChoice } from '../../../../backup/restore/restore-source.js';
+import { chooseRequested, type RestoreChoice } from '../../../../backup/restore/restore-source.js';
 import { restoreWith } from '../../../../backup/restore/restore-workdir.js';
 import { openTarget } from '../../../../backup/target/target.js';
 import { verifyWith } from '../../../../backup/verify-backups.js';
 import type { Env } from '../../../../base/env.js';
-import { hasCode } from '../../../../base/errors.js';
+import { hasCode, NokvError } from '../../../../base/errors.js';
 import type { Prng } from '../../../../base/prng.js';
 import { openDb } from '../../../../engine/db.js';
 import type { MemFs } from '../../../env/mem-fs.js';
@@ -33,16 +34,26 @@ interface Restored extends RestoredBackup {
   readonly timeMs: number;
 }
 
-/**
- * The files of a killed backup cause a warning until they are pruned. That warning neither is wrong, nor reports any
- * other data.
- */
-const UNFINISHED_FILES = /\d+ files? of a backup that is unfinished[^;]*; /;
-/** The items about an earlier log that has writes which the restored database lacks, and those about full backups. */
-const LOST_WRITES = /(?:the changes up to |\d+ more of these)[^;]*; /g;
-const BACKUPS = /backup \d+ of [^;]* alone\); /g;
-
 const wrong = (text: string): Violation => new Violation('restored-whole', text);
+
+/**
+ * Restores like an operator, who chooses the newest history if a power loss may have left two. That choice must end the
+ * refusal.
+ */
+export async function restoreOrChoose(
+  env: Env,
+  workdir: string,
+  request: RestoreChoice,
+  { mayHaveForked, losses }: Timeline,
+): Promise<RestoredBackup> {
+  const restore = (): Promise<RestoredBackup> => restoreWith(env, TARGET, workdir, request, ENGINE);
+  return restore().catch(async (error: unknown) => {
+    const choices = error instanceof NokvError ? error.details['choices'] : undefined;
+    if (typeof choices !== 'string' || !mayHaveForked || losses === 0) throw error;
+    await chooseRequested(env, await openTarget(env, TARGET), { choose: Number.parseInt(choices, 10) });
+    return restore();
+  });
+}
 
 /** All methods take the disk that has the target, and throw Violation. */
 export class TimelineAudit {
@@ -58,17 +69,13 @@ export class TimelineAudit {
     this.#machine = run.newMachine('restore-host');
   }
 
-  /**
-   * Restores a log that has just caught up. It needs no warning, unless the target has writes that a power loss has
-   * taken back.
-   */
+  /** Restores a log that has just caught up. It needs no warning. */
   restoreCheckpoint(disk: MemFs, checkpointMs: number): Promise<void> {
     return this.#onCopy(disk, async (env) => {
       const at = pick<number | 'latest'>(this.#random, checkpointMs, 'latest');
       const { timeMs, warning } = await this.#restore(env, { at });
       if (timeMs < checkpointMs) throw wrong(`the log ends before its checkpoint ${checkpointMs}`);
-      const rest = this.#timeline.losses > 0 ? warning?.replaceAll(BACKUPS, '') : warning;
-      if (this.#isSerious(rest)) throw wrong(`the restore of a complete log warns: ${warning}`);
+      if (warning !== undefined) throw wrong(`the restore of a complete log warns: ${warning}`);
     });
   }
 
@@ -97,19 +104,19 @@ export class TimelineAudit {
    */
   restoreLatest(disk: MemFs): Promise<void> {
     return this.#onCopy(disk, async (env) => {
-      const { backups, log } = await describeWith(env, TARGET);
+      const { backups } = await describeWith(env, TARGET);
       const { chains } = await openChains(await openTarget(env, TARGET));
       const newestMs = Math.max(
         ...backups.map((backup) => ('createdMs' in backup ? backup.createdMs : 0)),
         ...chains.map(({ tip }) => tip?.end.checkpointMs ?? 0),
       );
       const mayRefuse =
-        newestMs > (log?.windows.at(-1)?.toMs ?? 0) || chains.some(({ source }) => source.kind === 'cluster');
-      const restored = await this.#restore(env, { at: 'latest' }).catch((error: unknown) => {
+        chains.some(({ source }) => source.kind === 'cluster') || backups.some((backup) => 'cluster' in backup);
+      const restored = await this.#restore(env, {}).catch((error: unknown) => {
         if (mayRefuse && hasCode(error, 'NOKV_INVALID')) return undefined;
         throw error;
       });
-      if (restored === undefined || this.#isSerious(restored.warning)) {
+      if (restored === undefined || restored.warning !== undefined) {
         this.#run.counts.reportedRestores++;
       } else if (newestMs > restored.timeMs) {
         const difference = this.#timeline.differenceAt(newestMs, restored.rows);
@@ -123,23 +130,13 @@ export class TimelineAudit {
 
   verify(disk: MemFs): Promise<void> {
     return this.#onCopy(disk, async (env) => {
-      const report = await verifyWith(env, TARGET);
+      const report = await verifyWith(env, TARGET, { maxLagMs: Infinity });
       if (!report.isSound) throw wrong(`the target is not sound: ${JSON.stringify(report)}`);
     });
   }
 
   replay(disk: MemFs): Promise<void> {
     return this.#onCopy(disk, (env) => auditReplays(this.#run, env));
-  }
-
-  /**
-   * True if a warning reports more than the files of a killed backup, and the logged writes that a power loss has taken
-   * back.
-   */
-  #isSerious(warning: string | undefined): warning is string {
-    if (warning === undefined) return false;
-    const rest = warning.replace(UNFINISHED_FILES, '');
-    return (this.#timeline.losses > 0 ? rest.replaceAll(LOST_WRITES, '') : rest).includes(';');
   }
 
   #onCopy<T>(disk: MemFs, work: (env: Env) => Promise<T>): Promise<T> {
@@ -150,7 +147,7 @@ export class TimelineAudit {
   async #restore(env: Env, choice: RestoreChoice): Promise<Restored> {
     const what = `the restore of ${JSON.stringify(choice)}`;
     this.#run.world.note(what);
-    const result = await restoreWith(env, TARGET, RESTORED, choice, ENGINE);
+    const result = await restoreOrChoose(env, RESTORED, choice, this.#timeline);
     const db = await openDb(env, RESTORED, { ...ENGINE, readOnly: true });
     const rows = await scanRows(db.scan());
     const timeMs = result.atMs ?? result.createdMs;

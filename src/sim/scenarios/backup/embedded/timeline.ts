@@ -40,6 +40,8 @@ function differencesOf(found: FoundRows, wanted: FoundRows): string[] {
 export class Timeline {
   /** The number of power losses that have taken back a write which may have been visible. */
   losses = 0;
+  /** True once the power has failed under the durability 'os', after which the target may have two histories. */
+  mayHaveForked = false;
   readonly #random: Prng;
   readonly #nowMs: () => number;
   readonly #periods: Period[] = [];

@@ -1,4 +1,4 @@
-/** A restore of the latest state refuses or warns unless everything else in the target is shown to be no newer. */
+/** What a restore of the latest state does about each thing in a target that may be newer than the end of the log. */
 
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../../src/api/open.js';
@@ -26,10 +26,10 @@ async function following() {
   await drive(env.clock, follower.checkpoint());
   const store = await openTarget(env, TARGET);
   const [chain = ''] = await chainIds(store);
-  const warningOf = async (options: RestoreOptions = { at: 'latest' }) =>
-    (await restoreWith(createDbEnv(2, env.fs.killClone()), TARGET, '/new', options, TINY)).warning;
+  const restore = (options: RestoreOptions = {}) =>
+    restoreWith(createDbEnv(2, env.fs.killClone()), TARGET, '/new', options, TINY);
   const close = (): Promise<void> => drive(env.clock, db.close());
-  return { env, db, store, chain, warningOf, close, loggedMs: env.clock.nowMs() };
+  return { env, db, store, chain, restore, close, loggedMs: env.clock.nowMs() };
 }
 
 type Followed = Awaited<ReturnType<typeof following>>;
@@ -37,28 +37,23 @@ type Followed = Awaited<ReturnType<typeof following>>;
 const addClusterBackup = ({ store, loggedMs }: Followed, leadMs: number): Promise<void> =>
   store.put(recordName(2), clusterRecord(2, loggedMs + leadMs, 1));
 
-const ADDITIONS: [string, RegExp, (target: Followed) => Promise<void>][] = [
-  ['the backup of a cluster', /backup 2 of .*, from a cluster/, (target) => addClusterBackup(target, WEEK_MS)],
-  ['a later backup whose clock is behind', /backup 2 of/, (target) => addClusterBackup(target, -10_000)],
-  [
-    'a backup that was taken without the follower',
-    /backup 2 of [^,]*;/,
-    async ({ env }) => {
-      await using db = await openDb(createDbEnv(3, env.fs), '/db', TINY);
-      await db.put('not logged', '1');
-      await db.backup(TARGET);
-    },
-  ],
+type Addition = [string, RegExp, (target: Followed) => Promise<void>];
+
+const REFUSED: Addition[] = [
+  ['the backup of a cluster', /of cluster .*--choose 2/, (target) => addClusterBackup(target, WEEK_MS)],
+  ['a later backup whose clock is behind', /--choose 2/, (target) => addClusterBackup(target, -10_000)],
   ['an unreadable record', /000002\.backup/, ({ store }) => store.put(recordName(2), JUNK)],
-  ['an unfinished backup', /1 file of a backup/, ({ store }) => store.put(tableName('a', 1), JUNK)],
+  ['a lost head', /head of the log is missing/, ({ store, chain }) => store.remove(headName(chain))],
+];
+
+const UNREACHABLE: Addition[] = [
   [
     'a chain without a base',
-    /another change log, of shop/,
+    /a later change log of shop/,
     ({ store }) =>
       store.put(chainName(chainId(9, 'a'.repeat(16))), encodeChain({ kind: 'cluster', id: '7', name: 'shop' })),
   ],
   ['a gap at the end', /gap in the log \(why\)/, ({ store, chain }) => store.put(endName(chain), Buffer.from('why'))],
-  ['a lost head', /head of the log is missing/, ({ store, chain }) => store.remove(headName(chain))],
   [
     'a part of a transaction',
     /logged only in part/,
@@ -71,47 +66,55 @@ const ADDITIONS: [string, RegExp, (target: Followed) => Promise<void>][] = [
 ];
 
 describe('a restore of the latest state', () => {
-  it.each(ADDITIONS)('warns about %s', async (_, warning, add) => {
+  it.each(REFUSED)('refuses %s, and never reports an empty target', async (_, message, add) => {
     const target = await following();
     await target.close();
     await add(target);
-    expect(await target.warningOf()).toMatch(warning);
-    expect(await target.warningOf({ at: 'latest', id: 1 })).toMatch(warning);
+    await expect(target.restore()).rejects.toMatchObject({
+      code: expect.stringMatching(/NOKV_INVALID|NOKV_CORRUPTION/) as string,
+      message: expect.stringMatching(message) as string,
+    });
+    expect(await target.restore({ id: 1 })).toMatchObject({ id: 1 });
   });
 
-  it('does not warn about older backups of any source', async () => {
+  it.each(UNREACHABLE)('reports %s, which no restore can reach', async (_, warning, add) => {
+    const target = await following();
+    await target.close();
+    await add(target);
+    expect((await target.restore()).warning).toMatch(warning);
+  });
+
+  it('ignores older backups of a cluster, and an unfinished backup', async () => {
     const target = await following();
     await addClusterBackup(target, -WEEK_MS);
     await target.db.backup(TARGET);
     await target.db.put('last', '1');
     await target.close();
-    expect(await target.warningOf()).toBeUndefined();
-    expect(await target.warningOf({ at: 'latest', id: 1 })).toBeUndefined();
+    await target.store.put(tableName('a', 1), JUNK);
+    expect(await target.restore()).not.toHaveProperty('warning');
   });
 
-  it('does not warn about a later backup that provably has no later write', async () => {
-    const { env, db, warningOf } = await following();
+  it('prefers the log to a later backup that provably has no later write', async () => {
+    const { env, db, restore } = await following();
     env.clock.jumpWall(1000);
     await db.backup(TARGET);
-    expect(await warningOf()).toBeUndefined();
+    expect(await restore()).toMatchObject({ id: 1, atMs: expect.any(Number) as number });
   });
 
   it('says so if no log continues the named backup', async () => {
     const target = await following();
     await addClusterBackup(target, WEEK_MS);
-    await expect(target.warningOf({ at: 'latest', id: 2 })).rejects.toMatchObject({
+    await expect(target.restore({ at: 'latest', id: 2 })).rejects.toMatchObject({
       code: 'NOKV_NOT_FOUND',
       hint: expect.stringContaining('No change log continues backup 2') as unknown,
     });
   });
 
-  it('refuses while a backup provably continues the log, unless the base is named', async () => {
-    const { db, warningOf, close } = await following();
+  it('takes a backup that continues the log, unless the base is named', async () => {
+    const { db, restore } = await following();
     await db.put('not logged yet', '1');
     await db.backup(TARGET);
-    await expect(warningOf()).rejects.toThrow('backup 2 is newer');
-    expect(await warningOf({ at: 'latest', id: 1 })).toContain('backup 2 of');
-    await close();
-    expect(await warningOf()).toBeUndefined();
+    expect(await restore()).toMatchObject({ id: 2 });
+    expect(await restore({ at: 'latest', id: 1 })).toMatchObject({ id: 1 });
   });
 });
