@@ -211,7 +211,7 @@ describe('db.followBackup', () => {
     await db.put('a', '1');
     const reader = await openDb(envOn(env.fs, env.clock.nowMs()), '/db', { readOnly: true });
     await reader.backup(TARGET);
-    await restoreWith(env, TARGET, '/copy');
+    await restoreWith(env, TARGET, '/copy', { id: 2 });
     await db.put('b', 'original');
     await checkpoint();
     const copy = await openDb(envOn(env.fs, env.clock.nowMs()), '/copy', TINY);
@@ -221,6 +221,7 @@ describe('db.followBackup', () => {
     const state = stateOf(db);
     await drive(env.clock, db.close());
     expect(await restored(env, 'latest')).toEqual({ state, backupId: 2 });
+    await restoreWith(env, TARGET, '/chosen', { choose: 3 });
     const replaced = await following(envOn(env.fs, env.clock.nowMs()), {}, '/copy');
     await replaced.checkpoint();
     expect(replaced.follower.stats().gaps).toBe(1);
@@ -301,7 +302,7 @@ describe('db.followBackup', () => {
     await env.clock.run(1000);
     await db.backup(TARGET);
     expect(await pruneWith(env, TARGET, 1)).toMatchObject({ kept: [1, 3], keptForLog: [1] });
-    expect(await restored(env, 'latest')).toEqual({ state: stateOf(db), backupId: 3 });
+    expect(await restoreWith(envOn(env.fs.killClone()), TARGET, '/latest')).toMatchObject({ id: 3 });
     const endMs = (await windowsIn(env)).at(-1)?.toMs ?? 0;
     expect((await restored(env, endMs)).state).toEqual(['default a 1 1']);
   });
