@@ -1,7 +1,7 @@
 /**
  * Puts the files of a pinned state into a backup target. Files that are already there are verified and shared, and the
- * others are copied or uploaded. A stored file that is a hard link to the file of the database, as releases up to 0.10.0
- * made them, is replaced by a copy.
+ * others are copied or uploaded. A stored file that is a hard link to the file of the database, as releases up to
+ * 0.10.0 made them, is replaced by a copy.
  *
  * The active value-log segment grows from one backup to the next. The pieces that earlier backups have are compared
  * with it, and only the new tail is copied. Once the segment is sealed, it is stored as a whole.
@@ -333,7 +333,7 @@ export class FileTaker {
       const open = fileNumber === undefined ? fs : withOpenFile(fs, job, () => this.#pinned.fileOf(fileNumber));
       return await this.inSteps(backupFileSteps(job, open));
     } catch (error) {
-      // A reflink goes by the path, which may name a different file by now. Retry by copying, which reads the open file.
+      // The path of a reflink may name a different file by now. Retry by copying, which reads the open file.
       if (!job.mayLink || !(error instanceof CorruptionError)) throw error;
       return this.#run({ ...job, mayLink: false }, fileNumber);
     }

@@ -19,7 +19,6 @@ import { SMALL } from '../crash/simulation.js';
 import { flip } from '../engine/db-fixture.js';
 import { closingAfterTest } from '../engine/open-for-test.js';
 import { seeds } from '../support/depth.js';
-import { createFile } from '../support/files.js';
 import { expectError, rejectionOf } from '../support/outcomes.js';
 import { BACKUPS, envOn, openOn, restoredRows, rowsOf } from './backup-fixture.js';
 

@@ -1,7 +1,6 @@
 /** A new backup does not inherit the corruption of an earlier one. */
 
 import { expect, it, vi } from 'vitest';
-import { listWith } from '../../src/backup/list-backups.js';
 import { verifyWith } from '../../src/backup/verify-backups.js';
 import { IoError } from '../../src/base/errors.js';
 import { KEEP_UNSYNCED } from '../../src/sim/env/mem-crash.js';

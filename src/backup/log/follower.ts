@@ -89,7 +89,7 @@ export interface FollowerOptions {
   readonly awaitsCheckpoint?: boolean | undefined;
   /**
    * Writes the users of a workdir again, so that the log records them. The follower calls it before it continues a
-   * chain whose last chunk does not report the users (logged-users.ts). It never rejects.
+   * chain whose last chunk does not report the users (logged-users.ts). If it rejects, the chain is not continued.
    */
   readonly rewriteUsers?: (() => Promise<void>) | undefined;
   /** The origin file in the workdir of a database (origin.ts). Undefined for a cluster. */

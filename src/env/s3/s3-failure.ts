@@ -39,8 +39,8 @@ const BAD_CREDENTIALS = /Token|AccessKey|SignatureDoesNotMatch|InvalidSecurity/;
 /** How Alibaba Cloud OSS, Tencent Cloud COS and others refuse a request that names its bucket in the path. */
 const NEEDS_VIRTUAL_HOST = /SecondLevelDomainForbidden|PathStyleDomainForbidden|virtual[- ]?(host|style)/i;
 /**
- * The name with the bucket in front does not resolve, the certificate does not cover it, or the server has taken another
- * part of the URL for the bucket. A read handles `NoSuchKey` itself, so here a listing was taken for a read.
+ * The name with the bucket in front does not resolve, the certificate does not cover it, or the server has taken
+ * another part of the URL for the bucket. A read handles `NoSuchKey` itself, so here a listing was taken for a read.
  */
 const MISADDRESSED = /^(ENOTFOUND|EAI_AGAIN|ERR_TLS_CERT_ALTNAME_INVALID|NoSuchBucket|InvalidBucketName|NoSuchKey)$/;
 const ENCRYPTION = /\bKMS\b|server[- ]?side[- ]?encryption|encryption (method|header)/i;
@@ -130,7 +130,7 @@ function addressingHint({ code, message, region }: S3Failure, settings: S3Settin
   return MISADDRESSED.test(code) ? wrongHostHint(settings) : undefined;
 }
 
-/** Returns the hint for an answer that shows that a request has missed its bucket, if the host name may be the cause. */
+/** Returns the hint for a request that has missed its bucket, if the endpoint may be the cause. */
 export function wrongHostHint({ addressingStyle, bucket, endpoint }: S3Settings): string | undefined {
   if (endpoint === undefined) return undefined;
   const { hostname, pathname } = new URL(endpoint);

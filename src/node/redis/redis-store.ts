@@ -76,11 +76,7 @@ export async function openDatabaseStore(
       // The follower starts before the backend, because the times of earlier writes would be unknown.
       const { followBackup } = await import('../../backup/log/follow-database.js');
       const { target, startSignal, ...rest } = backup;
-      const rewriteUsers = (): Promise<void> =>
-        users.rewrite().catch((error: unknown) => {
-          const message = 'change log may lack the users; take a full backup';
-          env.log.write('warn', message, { error: String(error) });
-        });
+      const rewriteUsers = (): Promise<void> => users.rewrite();
       // The full backup of a database with rows may take too long for its clients to wait.
       const awaitsCheckpoint = [...db.scan({ limit: 1 })].length === 0;
       await followBackup(db.parts, target, rest, { outlastsOutage: true, awaitsCheckpoint, rewriteUsers, startSignal });

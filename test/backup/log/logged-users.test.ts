@@ -1,6 +1,6 @@
 /** The users of a workdir in the change log. */
 
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { openBytes } from '../../../src/api/open-bytes.js';
 import { EMPTY_CATALOG } from '../../../src/auth/catalog.js';
 import { backupToStore } from '../../../src/backup/create-backup.js';
@@ -13,6 +13,7 @@ import { planRestoreAt } from '../../../src/backup/log/restore-plan.js';
 import { restoreWith } from '../../../src/backup/restore/restore-workdir.js';
 import { openTarget } from '../../../src/backup/target/target.js';
 import { verifyWith } from '../../../src/backup/verify-backups.js';
+import { NokvError } from '../../../src/base/errors.js';
 import { MIB } from '../../../src/base/limits.js';
 import { CATALOG_KEY } from '../../../src/base/rows/catalog-key.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
@@ -110,6 +111,12 @@ it('a gateway adds its users once to a log that has not recorded them', async ()
   await drive(env.clock, follower.stop());
   await drive(env.clock, db.close());
   const { clock } = env;
+  const rewrite = vi.spyOn(WorkdirUsers.prototype, 'rewrite');
+  const refusal = new NokvError('NOKV_REFUSED', 'Cannot store users', { retryable: false });
+  rewrite.mockRejectedValueOnce(refusal);
+  const refused = openDatabaseStore(createDbEnv(3, env.fs, { clock }), '/db', TINY, { target: BACKUPS });
+  await expect(drive(clock, refused)).rejects.toBe(refusal);
+  rewrite.mockRestore();
   for (const seed of [4, 5]) {
     const restarted = createDbEnv(seed, env.fs, { clock });
     const gateway = await drive(clock, openDatabaseStore(restarted, '/db', TINY, { target: BACKUPS }));
