@@ -12,10 +12,10 @@ import { rateLimitFlag } from '../cli/flags/rate-flag.js';
 import { readTimeFlag } from '../cli/flags/time-flag.js';
 import { commitExport } from '../cli/io/export-checksum.js';
 import { damagedCollectionLines, salvageError, salvageLines } from '../cli/reports/salvage-text.js';
-import { gapFields, gapLines } from '../cli/reports/store-gaps.js';
+import { gapFields, gapLines, refuseGaps } from '../cli/reports/store-gaps.js';
 import { type AppView, shownPages, type ViewFlags } from '../transfer/app-data/app-view.js';
 import { collectionNotes, exportOmissions } from '../transfer/app-data/collection-notes.js';
-import type { ScanSource } from '../transfer/app-data/collections.js';
+import { formatPath, type ScanSource } from '../transfer/app-data/collections.js';
 import type { DefinitionSource } from '../transfer/app-data/definitions.js';
 import { isRedisView, openAppView, openRowCodec, PLAIN_VIEW } from '../transfer/app-data/open-view.js';
 import { namesNothing, withEncodings } from '../transfer/app-data/recorded-encodings.js';
@@ -44,13 +44,13 @@ export default class Export extends BaseCommand<typeof Export> {
     'files, so `cmp` can compare two exports. With --json and without --out, the last line is {"end":true,...}. A workdir is ' +
     'opened read-only, so it may be in use. See docs/internals/formats/json-lines.md.\n\n' +
     'A cluster keeps the snapshot until the export ends. The export of a key range also has the elements of its Redis collections. ' +
-    'The export of the workdir of one store includes committed transactions, and warns of the key ranges and transactions that it ' +
-    'lacks.\n\n' +
+    'The export of the workdir of one store includes committed transactions. If the store lacks key ranges or transactions, the ' +
+    'export is refused unless you give --skip-missing.\n\n' +
     'With --out, the rows go to FILE.PID-RANDOM.partial, which is renamed once it is complete and synced. FILE.checksum then gets the ' +
     'row count and a checksum, which `nokv import` checks. A later export to FILE ' +
     'removes the partial file of a killed process if it ran in the same container since the last boot; delete any other by hand.\n\n' +
     'With --collection or an encoding, the lines have the keys and values of the application; import them with the same flags. Such ' +
-    'an export leaves out the collections within the database or collection, and warns of them. With ' +
+    'an export cannot hold the collections within the database or collection, so it needs --skip-collections if there are any. With ' +
     '--redis, each line has the type and content of a Redis key, for other programs to read; `nokv import` refuses such lines.\n\n' +
     'A corrupt workdir is refused. With --skip-damaged, the command exports every readable row, reports the file, offset and keys ' +
     'of the rest, and exits with status 6. It marks the Redis collections that may lack elements, so that `nokv import` refuses ' +
@@ -76,6 +76,15 @@ export default class Export extends BaseCommand<typeof Export> {
         'do not add the elements of Redis collections to a key range, for example because their region is lost',
       env: 'NOKV_SKIP_ELEMENTS',
     }),
+    'skip-collections': toggle({
+      description: 'with --collection or an encoding, leave out the collections within the exported rows',
+      env: 'NOKV_EXPORT_SKIP_COLLECTIONS',
+    }),
+    'skip-missing': toggle({
+      description:
+        'export what is there, although the collection is unknown or a store lacks key ranges or transactions',
+      env: 'NOKV_EXPORT_SKIP_MISSING',
+    }),
     'skip-damaged': toggle({
       description: 'skip corrupt data, and report what was skipped',
       env: 'NOKV_SKIP_DAMAGED',
@@ -94,9 +103,12 @@ export default class Export extends BaseCommand<typeof Export> {
     // Bad flags are reported before the target is opened.
     await this.#select(this.flags);
     if (out !== undefined && CSV_NAME.test(out)) {
-      this.caution(
-        `the export writes JSON Lines, which a spreadsheet cannot read. Give --out ${shellWord(out.replace(CSV_NAME, '.jsonl'))}; ` +
-          'docs/guides/import-export.md shows how to convert that file to CSV',
+      throw new NokvError(
+        'NOKV_INVALID',
+        `Cannot export to ${out}: an export is JSON Lines, which a spreadsheet cannot read`,
+        {
+          hint: `Give --out ${shellWord(out.replace(CSV_NAME, '.jsonl'))}. docs/guides/import-export.md shows how to convert that file to CSV`,
+        },
       );
     }
     if (this.flags['skip-damaged']) return this.#salvage(out);
@@ -104,14 +116,16 @@ export default class Export extends BaseCommand<typeof Export> {
     try {
       const { range, stored } = await this.#select(await this.#withEncodings(source));
       const view = this.#view;
+      const read = (): RowPages =>
+        view.isPlain ? this.#completed(exportedPages(source, range), source) : view.scan(source, range);
+      if (!this.flags['skip-missing'])
+        await refuseGaps(source, stored, read, this.flags['key-format'], () => this.checkInterrupt());
+      const omitted = await this.#checkOmissions(source, range);
+      if (await this.#isUnknown(source, range)) throw unknownCollection(this.flags.collection);
       if (source.isHeld === false) {
         this.note('the cluster does not hold the snapshot, so the export must end within the history window');
       }
-      const pages = view.isPlain ? this.#completed(exportedPages(source, range), source) : view.scan(source, range);
-      return await this.#export(pages, out, async (rows) => ({
-        ...this.#reportGaps(source, stored),
-        ...(await this.#reportOmissions(source, range, rows)),
-      }));
+      return await this.#export(read(), out, () => ({ ...this.#reportGaps(source, stored), ...omitted }));
     } finally {
       await source.close();
     }
@@ -151,23 +165,42 @@ export default class Export extends BaseCommand<typeof Export> {
     return gapFields(gaps);
   }
 
-  /** Warns of the collections that the flags leave out, and returns them as fields for --json. */
-  async #reportOmissions(source: ScanSource, range: FlagRange, rows: number): Promise<object> {
-    const flags = this.#known;
-    if (flags.collection !== undefined) {
-      for (const note of await collectionNotes(source, flags, range, rows > 0)) this.caution(note);
+  /**
+   * Returns the collections that the flags leave out, as fields for --json. A user who gives --limit expects only a part.
+   * @throws (rejects) NokvError NOKV_INVALID if the user has not excluded them
+   */
+  async #checkOmissions(source: ScanSource, range: FlagRange): Promise<object> {
+    const omitted = await exportOmissions(source, this.#known, range);
+    if (omitted === undefined) return {};
+    if (!this.flags['skip-collections'] && range.limit === undefined) {
+      throw new NokvError('NOKV_INVALID', `Cannot export with these flags: they leave out ${omitted.what}`, {
+        hint:
+          'To export everything, omit --collection, --key-encoding and --value-encoding, and unset their NOKV_ variables. ' +
+          'To leave that out, give --skip-collections',
+      });
     }
-    const { warnings, fields } = await exportOmissions(source, flags, range);
-    for (const warning of warnings) this.caution(warning);
-    return fields;
+    this.note(`the export leaves out ${omitted.what}`);
+    return omitted.fields;
   }
 
-  /** The search has its own salvage, so that corruption outside the exported range does not enter the report. */
-  async #reportSalvageOmissions(range: FlagRange, rows: number): Promise<object> {
+  /** True if the collection has no definition, no recorded encodings and no rows, and the user expects it to exist. */
+  async #isUnknown(source: ScanSource, range: FlagRange): Promise<boolean> {
+    const flags = this.#known;
+    if (flags.collection === undefined || flags.record !== undefined || flags['skip-missing']) return false;
+    return (await collectionNotes(source, flags, range, false)).length > 0;
+  }
+
+  /** The checks have their own salvage, so that corruption outside the exported range does not enter the report. */
+  async #checkSalvage(range: FlagRange): Promise<object> {
     if (this.#view.isPlain) return {};
     const salvaged = salvageRows(workdirOf(this.flags), range, true);
     try {
-      return await this.#reportOmissions(salvaged, range, rows);
+      const omitted = await this.#checkOmissions(salvaged, range);
+      // A collection whose rows are all corrupt is not unknown, and the export must report that loss.
+      if ((await this.#isUnknown(salvaged, range)) && salvageError(salvaged.report()) === undefined) {
+        throw unknownCollection(this.flags.collection);
+      }
+      return omitted;
     } finally {
       salvaged.close();
     }
@@ -199,6 +232,7 @@ export default class Export extends BaseCommand<typeof Export> {
     }
     const flags = await this.#salvagedFlags();
     const { range, stored } = await this.#select(flags);
+    const omitted = await this.#checkSalvage(range);
     const codec = await openRowCodec(flags);
     const isKeeping = flags['keep-doubtful'];
     const damaged = new DamagedCollections();
@@ -207,7 +241,7 @@ export default class Export extends BaseCommand<typeof Export> {
       const pages = codec.isPlain
         ? damaged.filter(this.#completed(salvaged.pages, salvaged), isKeeping)
         : shownPages(codec, salvaged.pages);
-      const summary = await this.#export(pages, out, (rows) => this.#reportSalvageOmissions(range, rows));
+      const summary = await this.#export(pages, out, () => omitted);
       const report = salvaged.report();
       for (const line of salvageLines(report, isKeeping, flags['key-format'])) this.note(line);
       for (const line of damagedCollectionLines(damaged.found, isKeeping, flags['key-format'])) this.note(line);
@@ -223,19 +257,15 @@ export default class Export extends BaseCommand<typeof Export> {
   /**
    * Returns the summary if the rows went to a file, and undefined for standard output. `report` adds fields at the end.
    */
-  async #export(
-    pages: RowPages,
-    out: string | undefined,
-    report: (rows: number) => Promise<object>,
-  ): Promise<ExportSummary | undefined> {
+  async #export(pages: RowPages, out: string | undefined, report: () => object): Promise<ExportSummary | undefined> {
     if (out !== undefined) {
       const summary = await this.#toFile(pages, out);
-      return { ...summary, ...(await report(summary.rows)) };
+      return { ...summary, ...report() };
     }
     const rows = await this.#write(pages, (line) => this.jsonText(line));
     if (rows === undefined) return undefined;
     await this.output.flush();
-    const more = await report(rows);
+    const more = report();
     if (this.jsonEnabled()) await this.jsonLine({ end: true, rows, ...more });
     return undefined;
   }
@@ -283,6 +313,12 @@ export default class Export extends BaseCommand<typeof Export> {
       unlessAborted(copy(update), signal),
     );
   }
+}
+
+function unknownCollection(path: readonly string[] = []): NokvError {
+  return new NokvError('NOKV_NOT_FOUND', `Cannot export: there is no collection ${formatPath(path)}`, {
+    hint: '"nokv collections" lists the collections. If this one may not exist yet, give --skip-missing',
+  });
 }
 
 function rowsText(rows: number): string {

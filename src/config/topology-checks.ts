@@ -7,12 +7,12 @@ import { compareArrays } from '../base/bytes/bytes.js';
 import { WHOLE_REGION } from '../base/cluster-ids.js';
 import { byStart, compareStarts, type UserRange } from '../base/key-range.js';
 import { KEY_BYTES_MAX } from '../base/limits.js';
-import { readableKey, unescapeText } from '../base/text/escaped-text.js';
+import { readableKey } from '../base/text/escaped-text.js';
 import { hostOf, isWildcard } from '../rpc/address.js';
 import { isLoopback } from '../rpc/net/server.js';
 import { PD_REGION } from '../rpc/pd-region.js';
 import { InvalidField } from './topology-text.js';
-import { pdMembersOf, type Topology, type TopologyRegion } from './topology.js';
+import { keyOfBound, pdMembersOf, type Topology, type TopologyRegion, withEmptyOpenBounds } from './topology.js';
 
 /** The maximum number of stores in a topology. */
 export const STORES_MAX = 99;
@@ -21,7 +21,8 @@ export const REGIONS_MAX = 10_000;
 
 /** @throws InvalidField */
 export function checkTopology(topology: Topology): void {
-  const { cluster_id: clusterId, stores, regions = [] } = topology;
+  const { cluster_id: clusterId, stores } = topology;
+  const regions = withEmptyOpenBounds(topology.regions ?? []);
   if (!/^[\x21-\x7e]{1,64}$/.test(clusterId)) {
     throw new InvalidField('cluster_id', 'it must be 1 to 64 printable ASCII characters without spaces');
   }
@@ -173,7 +174,13 @@ const named = (key: Uint8Array): string => `"${readableKey(key)}"`;
 
 function boundAt(at: string, text = ''): Uint8Array | undefined {
   if (text === '') return undefined;
-  const key = unescapeText(text);
+  const key = keyOfBound(text);
+  if (key === undefined && text.startsWith('hex:')) {
+    throw new InvalidField(
+      at,
+      'pairs of hexadecimal digits must follow hex:. For a key with that text, write \\\\x68ex:',
+    );
+  }
   if (key === undefined) {
     throw new InvalidField(at, 'a backslash must begin one of \\n \\r \\t \\0 \\\\ \\xNN');
   }

@@ -5,14 +5,20 @@ import { NokvError } from '../base/errors.js';
 import { createFileSteps, writeDraftSteps } from '../base/files/replace-file.js';
 import { runBlocking } from '../base/files/sync-steps.js';
 import { MIB } from '../base/limits.js';
-import { readableKey } from '../base/text/escaped-text.js';
 import { readInputFile } from '../env/input-file.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { memorySize } from '../env/node-host.js';
 import { newClusterId } from './cluster-id.js';
 import { parseTopology, TopologySource } from './topology-parse.js';
 import { TopologyText } from './topology-text.js';
-import type { Topology, TopologyPd, TopologyPdMember, TopologyRegion, TopologyStore } from './topology.js';
+import {
+  boundOfKey,
+  type Topology,
+  type TopologyPd,
+  type TopologyPdMember,
+  type TopologyRegion,
+  type TopologyStore,
+} from './topology.js';
 
 export const TOPOLOGY_NAME = 'raft_config.json';
 
@@ -137,7 +143,7 @@ function newRegions(
   stores: readonly TopologyStore[],
   replicas: number,
 ): readonly TopologyRegion[] {
-  const cuts = [...splitKeys].sort(compareArrays).map(readableKey);
+  const cuts = [...splitKeys].sort(compareArrays).map(boundOfKey);
   const peersOf = (region: number): TopologyRegion['peers'] => {
     const ids = stores.map(({ store_id: id }) => ({ store_id: id }));
     if (replicas >= ids.length) return ids;

@@ -4,7 +4,7 @@
  */
 
 import { byStart } from '../base/key-range.js';
-import { unescapeText } from '../base/text/escaped-text.js';
+import { readableKey, unescapeText } from '../base/text/escaped-text.js';
 import { type InitialRegion, wholeRegion } from '../raftstore/region/initial-regions.js';
 
 /** Selects the addresses and directories to use: those on the host, or those inside containers. */
@@ -34,7 +34,10 @@ export interface TopologyStore extends TopologyPlace {
 
 export interface TopologyRegion {
   readonly id: number;
-  /** The bounds are text with the escapes \n \r \t \0 \\ \xNN. An empty or absent bound is open. */
+  /**
+   * The bounds are text with the escapes \n \r \t \0 \\ \xNN, or `hex:` and hexadecimal bytes. A bound is open if it is
+   * empty, absent or `-`.
+   */
   readonly start_key?: string;
   readonly end_key?: string;
   readonly epoch?: { readonly version: number; readonly conf_version: number };
@@ -134,7 +137,7 @@ export function pdMembersOf(pd: TopologyPd | undefined): readonly TopologyPdMemb
 /** Returns the initial regions of the cluster in key order. */
 export function regionsOf({ regions = [], stores }: Topology): readonly InitialRegion[] {
   if (regions.length === 0) return [wholeRegion(stores.map(({ store_id: id }) => id))];
-  const found = regions.map(({ id, start_key: start, end_key: end, peers }) => ({
+  const found = withEmptyOpenBounds(regions).map(({ id, start_key: start, end_key: end, peers }) => ({
     regionId: id,
     start: boundOf(start),
     end: boundOf(end),
@@ -143,6 +146,36 @@ export function regionsOf({ regions = [], stores }: Topology): readonly InitialR
   return found.sort(byStart);
 }
 
+const OPEN = '-';
+const HEX = 'hex:';
+
+/**
+ * Returns the regions with '' for each open bound. Only one region can have an open start, so `-` is the key of that
+ * name if another region has an empty or absent start. The same holds for the ends. @internal
+ */
+export function withEmptyOpenBounds(regions: readonly TopologyRegion[]): readonly TopologyRegion[] {
+  const readerOf = (name: 'start_key' | 'end_key'): ((text?: string) => string) => {
+    const hasOpen = regions.some((region) => (region[name] ?? '') === '');
+    return (text = '') => (text === OPEN && !hasOpen ? '' : text);
+  };
+  const [start, end] = [readerOf('start_key'), readerOf('end_key')];
+  return regions.map((one) => ({ ...one, start_key: start(one.start_key), end_key: end(one.end_key) }));
+}
+
+/** Decodes a bound that is not open. Returns undefined if it is malformed. @internal */
+export function keyOfBound(text: string): Uint8Array | undefined {
+  if (!text.startsWith(HEX)) return unescapeText(text);
+  const digits = text.slice(HEX.length);
+  const key = Buffer.from(digits, 'hex');
+  return key.length > 0 && 2 * key.length === digits.length ? new Uint8Array(key) : undefined;
+}
+
+/** The inverse of `keyOfBound`. It escapes the first character of a text with a special meaning. @internal */
+export function boundOfKey(key: Uint8Array): string {
+  const text = readableKey(key);
+  return text === OPEN || text.startsWith(HEX) ? `\\x${text.charCodeAt(0).toString(16)}${text.slice(1)}` : text;
+}
+
 /** Decodes a bound that topology-checks.ts has validated. Returns undefined for an open bound. */
 const boundOf = (text: string | undefined): Uint8Array | undefined =>
-  text === undefined || text === '' ? undefined : unescapeText(text);
+  text === undefined || text === '' ? undefined : keyOfBound(text);

@@ -13,6 +13,8 @@ type Settings = Readonly<Record<string, string>>;
 
 const SHOWN_MAX = 5;
 
+const asText = (bound = ''): string => bound.replace(/^hex:/, '\\x68ex:');
+
 /** Returns the settings by names such as "addr of store 2". */
 export function settingsOf(topology: Topology): Settings {
   const settings: Record<string, string> = { cluster_id: topology.cluster_id };
@@ -36,7 +38,14 @@ export function settingsOf(topology: Topology): Settings {
   for (const member of resolvePd(topology, 'host')) {
     add(`PD member ${member.id}`, { ...placeOf(member), http_addr: member.http });
   }
-  for (const { regionId, start, end, members } of regionsOf(topology)) {
+  // The stores keep the bounds with which they were bootstrapped, and earlier releases read hex: as text. So a bound
+  // counts as changed only if its text has.
+  const regions = topology.regions?.map((one) => ({
+    ...one,
+    start_key: asText(one.start_key),
+    end_key: asText(one.end_key),
+  }));
+  for (const { regionId, start, end, members } of regionsOf({ ...topology, regions: regions ?? [] })) {
     add(`region ${regionId}`, {
       start_key: start && `"${readableKey(start)}"`,
       end_key: end && `"${readableKey(end)}"`,

@@ -4,11 +4,13 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import ConfigValidate from '../../src/commands/config/validate.js';
+import { newTopology } from '../../src/config/topology-file.js';
 import { parseTopology } from '../../src/config/topology-parse.js';
 import { expandWorkdir } from '../../src/config/topology-workdir.js';
 import { regionsOf, resolvePd, resolveStore, type Topology } from '../../src/config/topology.js';
 import { readPdConfig } from '../../src/node/pd/pd-config.js';
 import { readStoreConfig } from '../../src/node/store/store-config.js';
+import { settingsOf } from '../../src/playground/file-changes.js';
 import { runInProcess } from '../commands/support/in-process.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 import { goForm } from './go-form.js';
@@ -187,5 +189,41 @@ describe('nokv config validate', () => {
     [{ stores: [one], pd: { members: [{ id: 1000, addr: '127.0.0.1:3' }] } }, 'ids up to 999'],
   ])('warns in case %#, and exits with 0', async (content, warning) => {
     expect(await warningsOf(content)).toContain(warning);
+  });
+});
+
+describe('the bounds of regions', () => {
+  const cutAt = (...bounds: string[]): Topology =>
+    parse({
+      stores: [JSON.parse(STORE)],
+      regions: bounds
+        .slice(1)
+        .map((end, i) => ({ id: i + 1, start_key: bounds[i], end_key: end, peers: [{ store_id: 1 }] })),
+    });
+  const boundsOf = (topology: Topology): (string | undefined)[] =>
+    regionsOf(topology).flatMap(({ start, end }) =>
+      [start, end].map((key) => key && Buffer.from(key).toString('latin1')),
+    );
+
+  it('may be - for an open bound, and hex: for bytes', () => {
+    expect(boundsOf(cutAt('-', '-'))).toEqual([undefined, undefined]);
+    expect(boundsOf(cutAt('-', 'hex:00fF', '-'))).toEqual([undefined, '\0\xff', '\0\xff', undefined]);
+    for (const bad of ['hex:', 'hex:6', 'hex:user']) expect(() => cutAt('', bad, '')).toThrow('hexadecimal digits');
+  });
+
+  it('have the key - where other regions have the open bounds', () => {
+    expect(boundsOf(cutAt('', '-', ''))).toEqual([undefined, '-', '-', undefined]);
+  });
+
+  it('are written so that every split key is read back', () => {
+    const splitKeys = ['-', 'hex:6d'].map((key) => Buffer.from(key));
+    const topology = newTopology({ nodes: 1, host: 'a', ports: [1], workdirTemplate: 's{id}', splitKeys });
+    expect(boundsOf(parse(topology))).toEqual([undefined, '-', '-', 'hex:6d', 'hex:6d', undefined]);
+  });
+
+  it('do not count as changed in a local cluster that took hex: for text', () => {
+    for (const bound of ['hex:6d', '\\x68ex:6d']) {
+      expect(settingsOf(cutAt('', bound, ''))['end_key of region 1']).toBe('"hex:6d"');
+    }
   });
 });

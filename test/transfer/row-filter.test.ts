@@ -173,3 +173,23 @@ it('finds a date outside the years 0 to 9999 as the data browser shows it', () =
   expect(found('x=-001199-02-15T14:13:20.000Z')).toEqual([values[1]]);
   expect(found('x=+123456-78-90')).toEqual([values[3]]);
 });
+
+it.each<[string, unknown[], boolean]>([
+  ['zip=10115', [{ zip: '10115' }, { zip: null }, {}], true],
+  ['zip!=10115', [{ zip: '10115' }], true],
+  ['zip=10115', [{ zip: '10115' }, { zip: 1n }], false],
+  ['zip=10115', [{ zip: null }, {}], false],
+  ['zip=null', [{ zip: '10115' }], false],
+  ['zip~101', [{ zip: 10115 }], false],
+  ['paid="true"', [ROW], true],
+  ['paid=true', [ROW], false],
+  ['created>"2026"', [ROW], true],
+  ['iso>2027-01-01', [ROW], false],
+  ['address=Paris', [ROW], true],
+  ['items.price="1"', [ROW], true],
+  ['hash=x', [ROW], false],
+])('tells whether the field of %s never has the type of its value (%#)', (condition, rows, isMismatched) => {
+  const filter = rowFilter(['absent=1', condition]);
+  for (const row of rows) filter?.('key', row);
+  expect(filter?.mismatch?.() !== undefined).toBe(isMismatched);
+});

@@ -2,6 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
+import { refuseGaps } from '../../src/cli/reports/store-gaps.js';
 import { reachCluster } from '../../src/client/reach-cluster.js';
 import { type Db, openDb } from '../../src/engine/db.js';
 import { encodeHead } from '../../src/redis/keyspace/head.js';
@@ -98,6 +99,20 @@ it('resolves the locks in the workdir of a store, and names what the store lacks
   expect([missingCollections.map(text), incompleteRegions]).toEqual([['set'], []]);
   expect(await rowsOf(snapshot.scan({ gte: 'b', limit: 2 }))).toBe('b=new h=new');
   expect(snapshot.gapsIn({ prefix: 'a' })).toMatchObject({ missingRanges: [], undecided: [] });
+
+  const other = (await world.settled(StoreSnapshot.open(env, '/store')))!;
+  const check = (range: { prefix?: string }): Promise<void> =>
+    refuseGaps(
+      other,
+      range,
+      () => other.scan(range),
+      'utf8',
+      () => Promise.resolve(),
+    );
+  await check({ prefix: 'a' });
+  await expect(check({})).rejects.toThrow('this store has no replica of them');
+  await expect(check({ prefix: 'c' })).rejects.toThrow('lacks transaction');
+  await expect(check({ prefix: 's' })).rejects.toThrow('lacks the Redis collection "set"');
 
   await expectRefusals(await world.settled(openDb(env, '/store', { readOnly: true })));
 });

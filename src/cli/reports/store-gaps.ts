@@ -1,13 +1,43 @@
-/** Describes what the export of one store's workdir lacks. */
+/** Describes what the export of one store's workdir lacks, and refuses such an export. */
 
+import { NokvError } from '../../base/errors.js';
 import { describeRange, type UserRange } from '../../base/key-range.js';
 import { formatTime } from '../../base/text/time-text.js';
-import { formatCount } from '../../base/text/units.js';
+import { formatCount, formatCountOf } from '../../base/text/units.js';
+import type { ExportSource } from '../../transfer/open-snapshot.js';
+import type { RowPages, RowRange } from '../../transfer/rows/row-store.js';
 import type { StoreGaps } from '../../transfer/store-snapshot.js';
 import { formatKey, type KeyFormat } from '../format/key-format.js';
 
 /** The text names this many keys of a transaction. --json has all of them. */
 const KEYS_NAMED_MAX = 10;
+
+/**
+ * `read` returns the pages of the export, and a rejection of `onPage` ends the check.
+ * @throws (rejects) NokvError NOKV_INVALID if the source is a store that lacks a part of the export
+ */
+export async function refuseGaps(
+  source: ExportSource,
+  range: RowRange,
+  read: () => RowPages,
+  format: KeyFormat,
+  onPage: () => Promise<void>,
+): Promise<void> {
+  if (source.gapsIn === undefined) return;
+  const refuseAny = (gaps: StoreGaps): void => {
+    const [first, ...more] = gapLines(gaps, format);
+    if (first === undefined) return;
+    const others = more.length === 0 ? '' : ` (and ${formatCountOf(more.length, 'more gap')})`;
+    throw new NokvError('NOKV_INVALID', `Cannot export this store alone: ${first}${others}`, {
+      hint: 'Export through the cluster with --cluster, or give --skip-missing to export what the store has and list the rest',
+    });
+  };
+  refuseAny(source.gapsIn(range));
+  if (source.gapsIn({}).missingRanges.length === 0) return;
+  // Only a scan finds the Redis collections whose elements lie in another range.
+  for await (const _ of read()) await onPage();
+  refuseAny(source.gapsIn(range));
+}
 
 export function gapLines(gaps: StoreGaps, format: KeyFormat): string[] {
   const keyText = (key: Uint8Array): string => `"${formatKey(key, format, true)}"`;

@@ -18,8 +18,8 @@ interface Lock {
 }
 
 const HINT =
-  'Read through the cluster (--cluster ADDR), which resolves the lock. If the cluster is lost, "nokv export --workdir DIR" writes ' +
-  'the earlier values, and lists the keys in doubt';
+  'Read through the cluster (--cluster ADDR), which resolves the lock. If the cluster is lost, "nokv export --workdir DIR ' +
+  '--skip-missing" writes the earlier values, and lists the keys in doubt';
 
 export class LocksInDoubt {
   readonly #workdir: string;

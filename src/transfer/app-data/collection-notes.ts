@@ -24,8 +24,6 @@ import { isPlain, isRedisView } from './open-view.js';
 
 /** A note names at most this many collections. */
 const NAMED_MAX = 20;
-const WHOLE_EXPORT =
-  'To export everything, omit --collection, --key-encoding and --value-encoding, and unset their NOKV_ variables';
 
 interface Found {
   /** At most NAMED_MAX collections. */
@@ -37,7 +35,8 @@ interface Found {
 
 /** What an export lacks. */
 export interface Omissions {
-  readonly warnings: readonly string[];
+  /** The object of a sentence, such as "the collection users". */
+  readonly what: string;
   /** The fields for --json. */
   readonly fields: { readonly omitted_collections?: readonly CollectionPath[] };
 }
@@ -97,19 +96,20 @@ export async function hideCollections(
 }
 
 /** Finds the collections that a user could expect in the export of `range`, but that its flags leave out. */
-export async function exportOmissions(source: ScanSource, flags: ViewFlags, range: ShownRange): Promise<Omissions> {
-  if (isPlain(flags) || !isOpenEnded(range)) return { warnings: [], fields: {} };
+export async function exportOmissions(
+  source: ScanSource,
+  flags: ViewFlags,
+  range: ShownRange,
+): Promise<Omissions | undefined> {
+  if (isPlain(flags) || !isOpenEnded(range)) return undefined;
   try {
     const found = await find(source, flags.collection ?? [], range.columnFamily ?? 'default');
-    const omitted = described(found);
-    if (omitted === '') return { warnings: [], fields: {} };
-    const warning = `the export leaves out ${omitted}. ${WHOLE_EXPORT}`;
-    return { warnings: [warning], fields: { omitted_collections: found.paths } };
+    const what = described(found);
+    return what === '' ? undefined : { what, fields: { omitted_collections: found.paths } };
   } catch (error) {
     if (!(error instanceof NokvError)) throw error;
     const kind = flags.collection === undefined ? 'collections' : 'nested collections';
-    const warning = `the export leaves out all ${kind}, and cannot tell whether there are any (${error.code}). ${WHOLE_EXPORT}`;
-    return { warnings: [warning], fields: {} };
+    return { what: `any ${kind}, which cannot be listed (${error.code})`, fields: {} };
   }
 }
 

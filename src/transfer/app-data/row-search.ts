@@ -53,7 +53,10 @@ export function searchStored(
   return shownPages(codec, found ?? pages, keysOnly);
 }
 
-/** Yields non-empty pages. An error of `decode` is thrown after the matches that precede it. */
+/**
+ * Yields non-empty pages. An error of `decode` is thrown after the matches that precede it. While the filter has a
+ * mismatch, the search reads on beyond its limit, because a later row may have the type.
+ */
 async function* matchingPages(
   pages: ShownPages,
   decode: (row: ShownRow) => DecodedRow,
@@ -67,16 +70,18 @@ async function* matchingPages(
     try {
       for (const row of page) {
         const { key, value } = decode(row);
-        if (matches(key, value) && found.push(row) === left) break;
+        if (matches(key, value) && found.length < left) found.push(row);
+        if (found.length === left && matches.mismatch?.() === undefined) break;
       }
     } catch (error) {
       if (found.length > 0) yield found;
       throw error;
     }
     if (found.length > 0) yield found;
-    if ((left -= found.length) === 0) return;
+    if ((left -= found.length) === 0 && matches.mismatch?.() === undefined) return;
     await onPage(page.length);
   }
+  matches.mismatch?.()?.refuse();
 }
 
 /** Only the elements are parsed as tagged JSON, because the field of a hash may have the name of a tag. */

@@ -41,9 +41,5 @@ export function viewFilter(flags: ViewFlags & FilterFlags): RowFilter | undefine
 
 /** Returns the note for a search on a terminal that has read rows and found no match. */
 export function noMatchNotes(flags: ViewFlags & FilterFlags, rowsRead: number): string[] {
-  if (rowsRead === 0 || (flags.where ?? []).length === 0) return [];
-  if (isRedisView(flags)) return ['no row matches. Check the names of the fields'];
-  return [
-    `no row matches. Check the names of the fields, and the types: 'zip=123' finds a number, and 'zip="123"' finds text`,
-  ];
+  return rowsRead === 0 || (flags.where ?? []).length === 0 ? [] : ['no row matches. Check the names of the fields'];
 }

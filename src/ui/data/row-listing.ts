@@ -36,6 +36,8 @@ export class RowListing {
   readonly #table: Table;
   readonly #query: Query;
   readonly #filter: RowFilter | undefined;
+  /** The part of the filter that has the conditions. */
+  readonly #meets: RowFilter | undefined;
   readonly #clock: Clock;
   readonly #signal: AbortSignal;
 
@@ -46,6 +48,7 @@ export class RowListing {
     const meets = viewFilter({ ...table.flags, where: query.where });
     const hasText = query.text === '' ? undefined : shownTextFilter(query.text);
     this.#filter = meets && hasText ? (key, value) => meets(key, value) && hasText(key, value) : (meets ?? hasText);
+    this.#meets = meets;
     this.#clock = clock;
     this.#signal = signal;
   }
@@ -114,6 +117,8 @@ export class RowListing {
       await this.#clock.nextTurn();
       this.#signal.throwIfAborted();
     }
+    // A walk from a position has seen only a part of the rows.
+    if (start.position === undefined) this.#meets?.mismatch?.()?.refuse();
   }
 
   async #select(rows: readonly FoundRow[]): Promise<Selection> {

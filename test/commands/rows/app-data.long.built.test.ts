@@ -59,8 +59,8 @@ describe.each([
       nokv shell $T --collection ordrs -e begin -e collections -e rollback --json
       nokv scan $T --collection ordrs
       nokv count $T --value-encoding json
-      nokv export $T --value-encoding json --json --quiet
-      NOKV_KEY_ENCODING=utf8 nokv export $T --quiet ${typeof place === 'string' ? '--skip-damaged' : ''}`);
+      nokv export $T --value-encoding json --json --skip-collections
+      NOKV_KEY_ENCODING=utf8 nokv export $T --skip-collections ${typeof place === 'string' ? '--skip-damaged' : ''}`);
     expect(stdout.split('\n')).toEqual([
       ...['orders', 'orders > old', '{"collection":["orders"]}', '{"collection":["orders","old"]}'],
       ...['{"end":true}', '0'],
@@ -69,7 +69,7 @@ describe.each([
     ]);
     expect(stderr.match(/the collection ordrs has no rows/g)).toHaveLength(2);
     expect(stderr.match(/leaves out the collections orders, orders > old/g)).toHaveLength(3);
-    expect(stderr.match(/^warning: .* To export everything/gm)).toHaveLength(2);
+    expect(stderr.match(/the export leaves out/g)).toHaveLength(2);
   });
 
   it('Redis keys are shown by type beside a running gateway', async () => {

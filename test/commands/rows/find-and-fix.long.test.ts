@@ -81,7 +81,21 @@ describe.each(SHAPES)('on %s', (shape) => {
       (await inOrders(Scan, '--from 1 --limit 1')).stdout,
     );
     expect((await inOrders(IndexGet, 'city Paris --where cents<0')).status).toBe(3);
-    expect((await inOrders(Scan, '--where ref=1')).stderr).toContain('no row matches');
+    expect((await inOrders(Scan, '--where rfe=1', true)).stderr).toContain('no row matches');
+    for (const [command, line] of [
+      [Scan, '--where ref=1'],
+      [Count, '--where cents<-5000 --where ref!=1'],
+      [Count, '--where ref!=1 --limit 1'],
+      [IndexGet, 'city Paris --where ref>1'],
+    ] as const) {
+      expect(await inOrders(command, line), line).toMatchObject({
+        status: 2,
+        stdout: '',
+        stderr: expect.stringContaining(
+          'its value is a number, but in the searched rows the field is always text',
+        ) as string,
+      });
+    }
   });
 
   it('the shell filters rows, also through an index and in a transaction', async () => {

@@ -153,9 +153,9 @@ it('rows survive a round trip through an export, and through sheets of several c
   const { home, run, out, load } = await tracker('a workdir');
   const before = await out(Export, '--collection tickets');
   const file = join(home, 'tickets.CSV');
-  expect(await run(Export, '--collection tickets --quiet --out', file)).toMatchObject(answer(0, 'writes JSON Lines'));
-  expect(await run(Import, '--collection tickets --quiet', file)).toMatchObject(SILENT);
+  expect(await run(Export, '--collection tickets --quiet --out', file)).toMatchObject(answer(2, 'is JSON Lines'));
   expect(await run(Export, '--collection tickets --quiet --out', `${file}.jsonl`)).toMatchObject(SILENT);
+  expect(await run(Import, '--collection tickets --quiet', `${file}.jsonl`)).toMatchObject(SILENT);
   for (const [locale, timeZone, order, delimiter, charset] of [
     ['de-DE', 'Europe/Berlin', 'dmy', ';', 'utf8'],
     ['en-US', 'America/New_York', 'mdy', ',', 'utf8'],

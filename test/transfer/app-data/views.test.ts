@@ -95,7 +95,7 @@ it('lists collections, and names the rows that an encoding leaves out', async ()
   const rows = new DbRows((await serve()).db);
   const json = { 'value-encoding': 'json' } as const;
   await rows.put(bytes('top'), bytes('1'));
-  expect(await exportOmissions(rows, json, {})).toEqual({ warnings: [], fields: {} });
+  expect(await exportOmissions(rows, json, {})).toBeUndefined();
   const paths = [['a'], ['a', 'b'], ['a', 'b', 'c'], ['ab'], ['b'], ['x', 'y'], ['é']];
   for (const path of paths) {
     for (const key of ['1', '2']) await rows.put(Buffer.concat([prefixOfPath(path), bytes(key)]), bytes('text'));
@@ -109,15 +109,15 @@ it('lists collections, and names the rows that an encoding leaves out', async ()
   for (const flags of [json, { 'key-encoding': 'utf8' } as const]) {
     expect(await listed(rows, flags)).toHaveLength(1);
     expect(await exportOmissions(rows, flags, {})).toEqual({
-      warnings: [expect.stringMatching(/a, a > b, .* é, and rows outside .* To export everything/)],
+      what: expect.stringMatching(/a, a > b, .* é, and rows outside /) as string,
       fields: { omitted_collections: paths },
     });
     expect(await collectionNotes(rows, flags, {}, true)).toEqual([expect.stringContaining('ab')]);
-    expect((await exportOmissions(rows, flags, { prefix: bytes('t') })).warnings).toEqual([]);
+    expect(await exportOmissions(rows, flags, { prefix: bytes('t') })).toBeUndefined();
   }
   expect(await listed(rows, json, { gte: Uint8Array.of(0xff, 0xff, 0xff) })).toHaveLength(1);
-  expect((await exportOmissions(rows, {}, {})).warnings).toEqual([]);
-  expect((await exportOmissions(rows, { collection: ['a'] }, {})).fields).toEqual({
+  expect(await exportOmissions(rows, {}, {})).toBeUndefined();
+  expect((await exportOmissions(rows, { collection: ['a'] }, {}))?.fields).toEqual({
     omitted_collections: paths.slice(1, 3),
   });
   expect(await collectionNotes(rows, { collection: ['a'] }, {}, false)).toEqual([]);
@@ -126,14 +126,14 @@ it('lists collections, and names the rows that an encoding leaves out', async ()
   ]);
 
   for (let i = 0; i < 20; i++) await rows.put(prefixOfPath([`many${i}`]), bytes(''));
-  expect((await exportOmissions(rows, json, {})).warnings[0]).toContain('and more');
+  expect((await exportOmissions(rows, json, {}))?.what).toContain('and more');
   const failing = {
     scan: (): never => {
       throw new NokvError('NOKV_TIMEOUT', 'Cannot scan');
     },
   };
   expect(await collectionNotes(failing, json, {}, true)).toEqual([]);
-  expect((await exportOmissions(failing, json, {})).warnings[0]).toContain('cannot tell');
+  expect((await exportOmissions(failing, json, {}))?.what).toContain('cannot be listed');
 });
 
 it('shows Redis keys of every type, packed or in rows, without the internal rows', async () => {
