@@ -1,4 +1,5 @@
 import { string } from '@oclif/core/args';
+import { boolean, option } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
 import { formatBytes, formatCount, formatCountOf, formatDuration } from '../base/text/units.js';
 import { BaseCommand } from '../cli/command/base-command.js';
@@ -21,17 +22,18 @@ import type { ViewFlags } from '../transfer/app-data/app-view.js';
 import { flagsOfImport, openCollectionImport, openRowsToPreview } from '../transfer/app-data/collection-import.js';
 import { plainCheckOf } from '../transfer/app-data/definitions.js';
 import { type ImportInput, openImportInput } from '../transfer/app-data/import-input.js';
-import type { ImportMerge } from '../transfer/app-data/import-merge.js';
 import type { ImportPreview } from '../transfer/app-data/import-preview.js';
+import { type CheckedSource, openImportChecks } from '../transfer/app-data/open-check.js';
 import { openRowCodec } from '../transfer/app-data/open-view.js';
 import { recordIfNew, storedRowCheckOf } from '../transfer/app-data/recorded-encodings.js';
 import { checkRedisRows } from '../transfer/check-redis-rows.js';
 import type { DefinedImport } from '../transfer/defined/stored-key-import.js';
+import { ALLOWANCES } from '../transfer/import-format.js';
 import { START, type ImportPosition } from '../transfer/import-position.js';
 import { importLines, type ImportResult } from '../transfer/import.js';
 import { canonicalLines } from '../transfer/lines/canonical-lines.js';
 import { openRowsToWrite } from '../transfer/rows/open-rows.js';
-import type { RowStore, RowWrite } from '../transfer/rows/row-store.js';
+import type { RowStore } from '../transfer/rows/row-store.js';
 
 /** The maximum number of invalid lines to report. The rest are counted. */
 const BAD_LINES_NAMED_MAX = 10;
@@ -66,13 +68,15 @@ export default class Import extends BaseCommand<typeof Import> {
     'expires_at in milliseconds since 1970. A value may also be a JSON object or array. Expired rows are skipped and counted. A ' +
     'missing database is created.\n\n' +
     'In CSV or in lines of other JSON objects, --key-column names the key, and the value is an object of all columns. Cells stay ' +
-    'text unless --column-type says otherwise. The delimiter is detected. A file that is not UTF-8 needs a byte order mark or --charset. See docs/guides/import-export.md.\n\n' +
-    'With --collection, the command first compares the start of the file with the stored rows and the indexes. It warns of missing ' +
-    'columns, and of columns and keys whose case or type differs. It names the fix, and then imports the file as it is, so run it with ' +
-    '--dry-run first. A row replaces the whole stored row with its key, unless you give --merge. A merge warns of the fields and rows ' +
-    'that it adds, and of the values that it blanks or drops. --update-only, --omit-empty and --deep prevent these.\n\n' +
+    'text unless --column-type or the stored rows say otherwise. The delimiter is detected. A file that is not UTF-8 needs a byte ' +
+    'order mark or --charset. See docs/guides/import-export.md.\n\n' +
+    'Before it writes, the command checks every line. It refuses ' +
+    'to erase stored fields, unless you give --merge or --replace. It also refuses what --allow can name: a key that occurs twice ' +
+    '(repeated-keys), and a key or an indexed field of another spelling or type (mismatches). A merge refuses to create a row ' +
+    '(new-rows), to add a field that no row has (new-fields), and to blank a value (blanks). Input from a pipe stops before the first ' +
+    'such line, and can be resumed. An export without encodings replaces whole rows.\n\n' +
     'Each batch is recorded with its position in the file. After an interruption, a full disk or kill -9, the same command resumes ' +
-    'from there. An invalid line stops the import with status 2 and its line number; the rows before it stay written. If those rows ' +
+    'from there. An invalid line stops the import with status 2 and its line number; the rows before it stay written, but a CSV file is checked first. If rows ' +
     'have been deleted or changed since, a resumed import writes the rest and then fails; --restart writes them again.\n\n' +
     'If FILE.checksum from `nokv export` is there, the command compares the file with it before it writes any row. A large Redis ' +
     'collection appears at the end of the import, and only if the file has all its elements. It replaces the key as a whole.\n\n' +
@@ -86,8 +90,8 @@ export default class Import extends BaseCommand<typeof Import> {
     'zcat rows.jsonl.gz | <%= config.bin %> import - --workdir ./data --durability disk',
     '<%= config.bin %> import products.csv --key-column sku --column-type price=number --collection products --workdir ./data',
     '<%= config.bin %> import users.csv --key-column id --column-type joined=date --date-order dmy --collection users --workdir ./data',
-    '<%= config.bin %> import names.csv --key-column id --collection users --merge --dry-run --workdir ./data',
-    '<%= config.bin %> import moves.csv --key-column id --collection users --update-only --deep --omit-empty --workdir ./data',
+    '<%= config.bin %> import names.csv --key-column id --collection users --merge --allow new-rows --dry-run --workdir ./data',
+    '<%= config.bin %> import moves.csv --key-column id --collection users --update-only --omit-empty --workdir ./data',
   ];
   static override args = {
     file: string({ description: 'the file to read; - means standard input', required: true }),
@@ -115,19 +119,31 @@ export default class Import extends BaseCommand<typeof Import> {
       description: 'with --collection, keep the expiry time of a stored row, and its fields that the file lacks',
       env: 'NOKV_IMPORT_MERGE',
     }),
-    deep: toggle({
+    replace: toggle({
+      description: 'replace whole rows, even if they lose fields that the file lacks',
+      env: 'NOKV_IMPORT_REPLACE',
+    }),
+    allow: option({
+      description: 'accept these effects instead of refusing them; repeat it, or separate them with commas',
+      env: 'NOKV_IMPORT_ALLOW',
+      options: ALLOWANCES,
+      multiple: true,
+      multipleNonGreedy: true,
+      delimiter: ',',
+    })(),
+    deep: boolean({
       description:
-        'in a merge, keep the other fields of nested objects, and read a column such as address.zip as a path',
+        'in a merge, keep the other fields of nested objects, and read a column such as address.zip as a path (default true)',
+      allowNo: true,
       env: 'NOKV_IMPORT_DEEP',
     }),
     'update-only': toggle({
-      description:
-        'like --merge, but create no row, do not write the key column, and refuse a column that no stored row has',
+      description: 'like --merge, but leave out the lines whose keys have no row',
       env: 'NOKV_IMPORT_UPDATE_ONLY',
     }),
     'dry-run': toggle({
       description:
-        'with --collection, check the file, print the warnings and count new and replaced rows, but write nothing',
+        'with --collection, check the file as the import would, and count new and replaced rows, but write nothing',
       env: 'NOKV_IMPORT_DRY_RUN',
     }),
     ...encodingFlags,
@@ -137,7 +153,6 @@ export default class Import extends BaseCommand<typeof Import> {
   #badLines = 0;
   #defined: DefinedImport | undefined;
   #preview: ImportPreview | undefined;
-  #merge: ImportMerge | undefined;
 
   override async run(): Promise<ImportSummary> {
     let source = await openSource('import', this.args.file, this.signal);
@@ -148,7 +163,8 @@ export default class Import extends BaseCommand<typeof Import> {
       source = await withCharset(source, flags);
       if (needsHead(flags)) [head, source] = await peeked(source, FORMAT_HEAD_BYTES);
       const known = await flagsOfImport(flags);
-      input = await this.#openInput(source, head, known);
+      const checked = await this.#openInput(source, head, known);
+      input = checked.input;
       const store = flags['dry-run']
         ? await openRowsToPreview(flags, (text) => this.caution(text))
         : await openRowsToWrite(flags, flags.options, {
@@ -158,7 +174,7 @@ export default class Import extends BaseCommand<typeof Import> {
           });
       try {
         const startMs = performance.now();
-        const result = await this.#import(store, source, input, known);
+        const result = await this.#import(store, source, checked, known);
         const summary = summaryOf(result, performance.now() - startMs);
         const leftOut = flags['skip-bad'] ? 0 : (this.#defined?.leftOut ?? 0);
         if (leftOut === 0) refuseIfAllBad(summary, source.name, flags['update-only']);
@@ -179,29 +195,41 @@ export default class Import extends BaseCommand<typeof Import> {
    * Checks what can be checked before a database is created: the flags, and the checksum of an export or the header of
    * a CSV file.
    */
-  async #openInput(source: Source, head: Buffer, flags: ImportFlags): Promise<ImportInput> {
+  async #openInput(source: Source, head: Buffer, flags: ImportFlags): Promise<CheckedSource> {
     const codec = await openRowCodec(flags);
     const format = importFormatOf(flags, source, head);
+    let isExport = false;
     if (format === undefined && !flags['ignore-checksum']) {
       const encodings = jsonEncodingsOf(flags, codec);
-      await checkExport(source, (text, onLine) => canonicalLines(text, onLine, codec), flags.quiet, encodings);
+      isExport = await checkExport(
+        source,
+        (text, onLine) => canonicalLines(text, onLine, codec),
+        flags.quiet,
+        encodings,
+      );
     }
-    return openImportInput(source, flags, codec, format, (text) => this.caution(text));
+    const input = await openImportInput(source, flags, codec, format, (text) => this.caution(text));
+    const { name, reread } = source;
+    const reopen = reread && (() => openImportInput({ name, chunks: reread() }, flags, codec, format, () => {}));
+    return { name, input, reopen, isExport, signal: this.signal };
   }
 
-  async #import(store: RowStore, source: Source, input: ImportInput, flags: ImportFlags): Promise<ImportResult> {
+  async #import(store: RowStore, source: Source, checked: CheckedSource, flags: ImportFlags): Promise<ImportResult> {
+    const { input } = checked;
     const meter = new ImportMeter(source, input.sourceBytes, flags);
     const mustDecode = await storedRowCheckOf(store, flags);
     const mustStayPlain = plainCheckOf(store, flags);
     let needsRecord = !flags['dry-run'] && !flags['update-only'];
-    // A role that may not read the definition has a narrow grant, and a denied sample would go to the audit log.
-    let needsComparison = flags.collection !== undefined && flags.isDefinitionDenied !== true;
     this.#defined = await this.#openDefined(store, source.name);
     try {
-      const { options, preview, merge } = await openCollectionImport(store, flags, input, (text) => this.caution(text));
-      [this.#preview, this.#merge] = [preview, merge];
+      const checks = await openImportChecks(store, flags, checked);
+      const { options, preview } = await openCollectionImport(store, flags, checks.merger, (text) =>
+        this.caution(text),
+      );
+      this.#preview = preview;
       return await importLines(store, input.lines, {
         ...input.options,
+        ...checks.options,
         source: source.name,
         columnFamily: flags['column-family'],
         isRestart: flags.restart,
@@ -212,11 +240,6 @@ export default class Import extends BaseCommand<typeof Import> {
         signal: this.signal,
         checkBatch: async (operations) => {
           mustDecode?.(operations);
-          await merge?.columns?.check(operations, this.signal);
-          if (needsComparison && operations.length > 0) {
-            needsComparison = false;
-            await this.#compare(store, flags, input, operations);
-          }
           await checkRedisRows(store, operations);
           await mustStayPlain();
           if (needsRecord && operations.length > 0) {
@@ -238,16 +261,7 @@ export default class Import extends BaseCommand<typeof Import> {
       });
     } finally {
       meter.stop();
-      // The rows before a failure stay written, so their warnings are due too.
-      for (const text of this.#merge?.report.warnings() ?? []) this.caution(text);
     }
-  }
-
-  async #compare(store: RowStore, flags: ImportFlags, input: ImportInput, writes: readonly RowWrite[]): Promise<void> {
-    const { compareImport } = await import('../transfer/app-data/import-comparison.js');
-    const { warnings, sample } = await compareImport(store, flags, input, writes);
-    for (const text of warnings) this.caution(text);
-    if (this.#merge !== undefined) this.#merge.report.sample = sample;
   }
 
   /** Only an import without --collection can name the stored keys of a defined collection. */
@@ -275,11 +289,11 @@ export default class Import extends BaseCommand<typeof Import> {
   }
 
   #reportPreview(preview: ImportPreview, summary: ImportSummary): ImportSummary {
-    preview.finish();
+    const isMerge = this.flags.merge || this.flags['update-only'];
     const { newRows, replacedRows } = preview;
     const parts = [
       formatCountOf(newRows, 'new row'),
-      formatCountOf(replacedRows, this.#merge !== undefined ? 'merged row' : 'replaced row'),
+      formatCountOf(replacedRows, isMerge ? 'merged row' : 'replaced row'),
       ...leftOutParts(summary),
     ];
     this.log(`${parts.join(', ')} (dry run, nothing was written)`);

@@ -1,5 +1,5 @@
 import { string } from '@oclif/core/args';
-import { string as stringFlag } from '@oclif/core/flags';
+import { boolean, string as stringFlag } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
 import { VALUE_BYTES_MAX } from '../base/limits.js';
 import { BaseCommand } from '../cli/command/base-command.js';
@@ -34,10 +34,10 @@ const TTL_MS_MAX = 100_000_000 * DAY_MS;
 export default class Put extends BaseCommand<typeof Put> {
   static override summary = 'Write a value under a key.';
   static override description =
-    'The value replaces the whole row, and its expiry time. With --merge, the value is an object with the top-level fields to change. ' +
+    'The value replaces the whole row, and its expiry time. With --merge, the value is an object with the fields to change. ' +
     'The other fields keep their values and types, and the row keeps its expiry time unless you give --ttl. A merge is atomic, and ' +
-    'exits with status 3 if the row does not exist. It replaces a nested object as a whole, and names the fields that this drops. ' +
-    'With --deep, it merges nested objects too.\n\n' +
+    'exits with status 3 if the row does not exist. It merges nested objects too, and reads a name such as address.zip or ' +
+    'tags.0 as a path. With --no-deep, it replaces a nested object as a whole.\n\n' +
     'The command says when it has created a collection or dropped fields of a row.';
   static override examples = [
     '<%= config.bin %> put user:42 Ada --workdir ./data --create',
@@ -45,7 +45,7 @@ export default class Put extends BaseCommand<typeof Put> {
     '<%= config.bin %> put image:1 --value-file ./photo.jpg --workdir ./data',
     `<%= config.bin %> put ada '{"born":1815}' --collection users --value-encoding json --workdir ./data`,
     `<%= config.bin %> put ada '{"city":"London"}' --merge --collection users --value-encoding json --workdir ./data`,
-    `<%= config.bin %> put ada '{"address":{"city":"Rome"}}' --merge --deep --collection users --value-encoding json --workdir ./data`,
+    `<%= config.bin %> put ada '{"address":{"city":"Rome"}}' --merge --collection users --value-encoding json --workdir ./data`,
   ];
   static override args = {
     key: string({ description: 'the key', required: true }),
@@ -62,12 +62,13 @@ export default class Put extends BaseCommand<typeof Put> {
       helpValue: 'FILE',
     }),
     merge: toggle({
-      description: 'change only the given top-level fields of an existing row',
+      description: 'change only the given fields of an existing row',
       env: 'NOKV_PUT_MERGE',
     }),
-    deep: toggle({
+    deep: boolean({
       description:
-        'with --merge, keep the other fields of nested objects, and read a name such as address.zip as a path',
+        'with --merge, keep the other fields of nested objects, and read a name such as address.zip as a path (default true)',
+      allowNo: true,
       env: 'NOKV_PUT_DEEP',
     }),
     ttl: durationFlag({
@@ -90,7 +91,7 @@ export default class Put extends BaseCommand<typeof Put> {
     // Bad input is reported before a database is created.
     const plain = await this.#row(flags);
     const ttlMs = flags.ttl === undefined ? undefined : checkedTtl(flags.ttl);
-    if (flags.deep && !flags.merge) {
+    if (flags.deep === true && !flags.merge) {
       throw new NokvError('NOKV_INVALID', 'Cannot use --deep: it applies only to a merge', {
         hint: 'Give --merge too',
       });
@@ -117,7 +118,7 @@ export default class Put extends BaseCommand<typeof Put> {
           key: storedKey,
           value,
           ttlMs,
-          isDeep: flags.deep,
+          isDeep: flags.deep !== false,
         });
         for (const note of merged.notes) this.note(note);
         return { key, bytes: merged.value.length };

@@ -55,3 +55,8 @@ export interface FileFields {
   /** The fields that also hold the key, as the file spells them. */
   readonly keyFields: readonly string[];
 }
+
+/** The effects that an import refuses unless `--allow` names them. */
+export const ALLOWANCES = ['repeated-keys', 'mismatches', 'new-rows', 'new-fields', 'blanks'] as const;
+
+export type Allowance = (typeof ALLOWANCES)[number];

@@ -54,6 +54,8 @@ export function stopsImport(refusal: NokvError, isSkipping: boolean): boolean {
   return !isSkipping && refusal.code !== 'NOKV_NOT_FOUND';
 }
 
+type Chunks = AsyncIterable<Uint8Array>;
+
 export interface ImportOptions {
   /** The name of the source. An interrupted import of the same name is resumed. */
   readonly source: string;
@@ -78,6 +80,13 @@ export interface ImportOptions {
   readonly batchBytes?: number;
   /** Stops the import between two chunks, after everything read so far has been written. */
   readonly signal?: AbortSignal;
+  /**
+   * Awaited before anything is written, to check another reading of the source, which `textOf` decodes. An earlier run
+   * has imported the first `linesDone` lines.
+   */
+  readonly checkAhead?: ((textOf: (input: Chunks) => Chunks, linesDone: number) => Promise<void>) | undefined;
+  /** Passes on the decoded source. If it throws, the import ends after the lines that it has passed. */
+  readonly check?: (text: Chunks, linesDone: number) => Chunks;
   /** Awaited once, before the first byte is read. */
   readonly onStart?: (from: ImportPosition) => Promise<void>;
   /**
@@ -134,9 +143,12 @@ export async function importLines(
   const { batchBytesMax = Infinity } = store;
   const target = options.isDryRun === true ? { batchBytesMax, batch: () => Promise.resolve() } : store;
   const run = new ImportRun(target, options);
-  await run.begin();
+  const textOf = (chunks: Chunks): Chunks => textChunks(chunks, options.source);
+  const from = await run.findStart();
+  await options.checkAhead?.(textOf, from.line);
+  await run.begin(from);
   try {
-    for await (const chunk of textChunks(input, options.source)) {
+    for await (const chunk of options.check?.(textOf(input), from.line) ?? textOf(input)) {
       options.signal?.throwIfAborted();
       await run.take(chunk);
     }
@@ -210,13 +222,18 @@ class ImportRun {
     this.#salt = this.#held === undefined ? 0 : options.nowMs();
   }
 
-  /** Determines the starting position, and writes it to all slots of the checkpoint. */
-  async begin(): Promise<void> {
-    const { isRestart, onStart } = this.#options;
+  /** Determines the starting position. */
+  async findStart(): Promise<ImportPosition> {
     const positions = this.#positions;
     if (positions !== undefined) positions.salt = this.#salt;
-    const from = isRestart ? START : ((await positions?.load()) ?? START);
+    const from = this.#options.isRestart ? START : ((await positions?.load()) ?? START);
     this.#salt = positions?.salt ?? this.#salt;
+    return from;
+  }
+
+  /** Writes the starting position to all slots of the checkpoint. */
+  async begin(from: ImportPosition): Promise<void> {
+    const positions = this.#positions;
     if (positions !== undefined) await this.#store.batch(positions.reset(from), this.#write);
     this.#reader = new LineReader(from.offset, from.line, from.crc);
     this.#from = from;
@@ -225,7 +242,7 @@ class ImportRun {
     this.#rows = from.rows;
     this.#bad = from.bad;
     this.#expired = from.expired;
-    await onStart?.(from);
+    await this.#options.onStart?.(from);
   }
 
   async take(chunk: Uint8Array): Promise<void> {

@@ -49,7 +49,7 @@ const fieldFlags = inGroup(GROUP, {
 
 const csvOnlyFlags = inGroup(GROUP, {
   'column-type': string({
-    description: `type of a column, one of ${COLUMN_TYPES.join(', ')}; repeatable (default: all are text)`,
+    description: `type of a column, one of ${COLUMN_TYPES.join(', ')}; repeatable (default: that of the stored rows, or text)`,
     env: 'NOKV_COLUMN_TYPE',
     helpValue: 'NAME=TYPE',
     multiple: true,

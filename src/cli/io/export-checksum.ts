@@ -64,7 +64,8 @@ export async function commitExport(
 }
 
 /**
- * Compares a regular file with its checksum, if it has one. `encodings` are those of the import.
+ * Compares a regular file with its checksum, if it has one. `encodings` are those of the import. Resolves to true if it
+ * has one.
  * @throws NokvError NOKV_INVALID if they differ or the checksum is unreadable, NOKV_FORMAT; a system error
  */
 export async function checkExport(
@@ -72,18 +73,18 @@ export async function checkExport(
   canonicalLines: CanonicalLines,
   isQuiet: boolean,
   encodings: JsonEncodings = {},
-): Promise<void> {
-  if (reread === undefined) return;
+): Promise<boolean> {
+  if (reread === undefined) return false;
   // An open file may have no path any more, such as the temporary file behind /dev/stdin in a here-document.
   const path = await realpath(name).catch(() => name);
   const expected = (await readChecksum(name + SUFFIX)) ?? (await readChecksum(path + SUFFIX));
-  if (expected === undefined) return;
+  if (expected === undefined) return false;
   checkEncodings(name, expected, encodings);
   const hash = createHash('sha256');
   for await (const chunk of withProgress(reread(), isQuiet)) hash.update(chunk);
-  if (hash.digest('hex') === expected.sha256) return;
+  if (hash.digest('hex') === expected.sha256) return true;
   const found = await checksumOfRows(textChunks(withProgress(reread(), isQuiet), name), canonicalLines);
-  if (found.sha256 === expected.sha256) return;
+  if (found.sha256 === expected.sha256) return true;
   const what =
     found.rows === expected.rows
       ? 'its rows differ from those that were exported'

@@ -5,30 +5,32 @@
 
 import { hasCode, NokvError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
+import type { Allowance } from '../import-format.js';
 import type { ImportOptions } from '../import.js';
 import { openRowsInMemory, openRowsToRead, type RowPlace } from '../rows/open-rows.js';
 import { placeOf, type RowStore } from '../rows/row-store.js';
 import type { ViewFlags } from './app-view.js';
 import { definedWriterOf, definitionChanged, warnIfDenied } from './definitions.js';
-import type { ImportInput, MergeFlags } from './import-input.js';
-import type { ImportMerge } from './import-merge.js';
+import type { MergeFlags } from './import-input.js';
 import type { ImportPreview } from './import-preview.js';
 import { openRowCodec } from './open-view.js';
 import { mustKnowEncodings, namesNothing, withEncodings } from './recorded-encodings.js';
+import type { RowMerger } from './row-merger.js';
 
 /** The layer writes more slowly than a batch does, so smaller batches keep the checkpoint close and Ctrl-C quick. */
 const BATCH_BYTES = 64 * KIB;
 
 export interface CollectionImportFlags extends ViewFlags, MergeFlags {
   readonly 'dry-run'?: boolean | undefined;
+  readonly 'skip-bad'?: boolean | undefined;
+  readonly replace?: boolean | undefined;
+  readonly allow?: readonly Allowance[] | undefined;
 }
 
 export interface CollectionImport {
   readonly options: Partial<ImportOptions>;
   /** Only a dry run has this property. */
   readonly preview?: ImportPreview | undefined;
-  /** Only a merge has this property. */
-  readonly merge?: ImportMerge | undefined;
 }
 
 /**
@@ -57,7 +59,18 @@ export async function flagsOfImport<F extends RowPlace & CollectionImportFlags>(
 }
 
 function checkFlags(flags: CollectionImportFlags): void {
-  if (flags.deep === true && flags.merge !== true && flags['update-only'] !== true) {
+  const isMerge = flags.merge === true || flags['update-only'] === true;
+  if (flags.replace === true && isMerge) {
+    throw new NokvError('NOKV_INVALID', 'Cannot use --replace: a merge keeps the stored fields', {
+      hint: 'Omit --replace, or --merge and --update-only',
+    });
+  }
+  if (flags['update-only'] === true && flags.allow?.includes('new-rows') === true) {
+    throw new NokvError('NOKV_INVALID', 'Cannot use --allow new-rows: --update-only creates no row', {
+      hint: 'Give --merge instead of --update-only',
+    });
+  }
+  if (flags.deep === true && !isMerge) {
     throw new NokvError('NOKV_INVALID', 'Cannot use --deep: it applies only to a merge', {
       hint: 'Give --merge or --update-only too',
     });
@@ -99,7 +112,7 @@ export async function openRowsToPreview(
 export async function openCollectionImport(
   store: RowStore,
   flags: CollectionImportFlags,
-  input: ImportInput,
+  merger: RowMerger | undefined,
   onWarning: (text: string) => void,
 ): Promise<CollectionImport> {
   const defined = await definedWriterOf(store, flags);
@@ -110,30 +123,26 @@ export async function openCollectionImport(
     warnIfDenied(known, onWarning);
     if (flags.merge !== true && flags['dry-run'] !== true) return { options: {} };
   }
-  const [{ ImportWriter }, { ImportPreview }, { RowFields }, { keysAt }] = await Promise.all([
+  const [{ ImportWriter }, { ImportPreview }, { keysAt }] = await Promise.all([
     import('./import-writer.js'),
     import('./import-preview.js'),
-    import('./row-fields.js'),
     import('../../indexes/tools/stored-definitions.js'),
   ]);
   const keys = defined?.keys ?? keysAt(await placeOf(store), flags.collection ?? []);
-  const fields = new RowFields(flags['value-encoding']);
-  const preview = flags['dry-run'] === true ? await ImportPreview.open(keys, isDefined, fields, onWarning) : undefined;
-  const merge =
-    flags.merge === true ? await (await import('./import-merge.js')).openImportMerge(store, flags, input) : undefined;
+  const preview = flags['dry-run'] === true ? await ImportPreview.open(keys, isDefined, onWarning) : undefined;
   const writer = new ImportWriter(preview?.keys ?? keys, {
     isDefined,
-    merger: merge?.merger,
+    merger,
     isUpdateOnly: flags['update-only'] === true,
-    onMerged: merge?.report.add,
+    createsRows: merger === undefined || flags.allow?.includes('new-rows') === true,
     onWritten: preview?.count,
   });
   const options = {
     writeRows: writer.writeRows.bind(writer),
     batchBytes: BATCH_BYTES,
     isHoldingHeads: false,
-    isImported: merge?.merger.includes.bind(merge.merger),
+    isImported: merger?.includes.bind(merger),
     isDryRun: preview !== undefined,
   };
-  return { options, preview, merge };
+  return { options, preview };
 }

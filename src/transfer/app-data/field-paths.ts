@@ -13,6 +13,16 @@ export function isPath(name: string): boolean {
   return name.includes('.') && !/(^|[\s.])\.|\.(\s|$)/.test(name);
 }
 
+/** True for a part of a path that can be the position of an element in a list. */
+export function isPosition(part: string): boolean {
+  return /^(0|[1-9]\d*)$/.test(part);
+}
+
+/** True for the values that an empty cell can become. */
+export function isBlank(value: unknown): boolean {
+  return value === undefined || value === null || (typeof value === 'string' && value.trim() === '');
+}
+
 /**
  * Splits a name into the field of an object at which it begins, and the rest. `has` tells whether the object has a
  * field.
@@ -42,11 +52,14 @@ export function fieldAt(row: unknown, column: string, isDeep: boolean): { readon
   return { value };
 }
 
-/** Returns the paths of the fields that are lost if the object `after` replaces the object `before` at `path`. */
+/**
+ * Returns the paths of the values that are lost if the object `after` replaces the object `before` at `path`. A field
+ * that is null has no value.
+ */
 export function droppedPaths(path: readonly string[], before: unknown, after: unknown): string[] {
   if (!isPlainObject(before) || !isPlainObject(after) || path.length >= MERGE_DEPTH_MAX) return [];
   return Object.entries(before).flatMap(([name, value]) => {
     if (Object.hasOwn(after, name)) return droppedPaths([...path, name], value, after[name]);
-    return value === undefined ? [] : [[...path, name].join('.')];
+    return value === undefined || value === null ? [] : [[...path, name].join('.')];
   });
 }

@@ -2,6 +2,9 @@
 
 import { crc32Of } from '../../base/bytes/crc32.js';
 import { hasCode } from '../../base/errors.js';
+import { readableKey } from '../../base/text/escaped-text.js';
+import { decodeUtf8 } from '../../encoding/utf8.js';
+import type { Columns } from '../csv/columns.js';
 import type { CsvOptions, FileFields, ObjectFields } from '../import-format.js';
 import type { ImportOptions } from '../import.js';
 import { objectParser } from '../lines/object-line.js';
@@ -9,8 +12,12 @@ import { type ParsedLine, parseLine } from '../lines/parse-line.js';
 import { fieldBytes } from '../lines/row-line.js';
 import { type EncodingFlags, keepsTypes, type RowCodec } from './app-view.js';
 
+/** The number of characters of a key that a message shows. */
+const SHOWN_KEY_LENGTH = 60;
+
 export interface MergeFlags {
   readonly merge?: boolean | undefined;
+  /** A merge is deep unless this is false. */
   readonly deep?: boolean | undefined;
   readonly 'update-only'?: boolean | undefined;
 }
@@ -25,10 +32,10 @@ export interface InputSource {
 export interface ImportInput {
   /** The input and the options for `importLines`. */
   readonly lines: AsyncIterable<Uint8Array>;
-  readonly options: Pick<ImportOptions, 'parse' | 'variant'>;
+  readonly options: Required<Pick<ImportOptions, 'parse' | 'variant'>>;
   readonly format: CsvOptions | ObjectFields | undefined;
-  /** The names of the columns of a CSV file. */
-  readonly columns?: readonly string[];
+  /** The columns of a CSV file. */
+  readonly table?: Columns;
   /** Undefined unless each value is a whole record of the file. */
   readonly fields?: FileFields | undefined;
   /** Returns how many bytes of the source have been read. It exists only if the lines are not the source's own. */
@@ -68,9 +75,8 @@ export async function openImportInput(
     await counted.return();
   };
   try {
-    let header: Pick<ImportInput, 'columns' | 'fields'> = {};
-    const onColumns = (columns: readonly string[], fields: FileFields | undefined): void =>
-      void (header = { columns, fields });
+    let header: Pick<ImportInput, 'table' | 'fields'> = {};
+    const onColumns = (table: Columns): void => void (header = { table, fields: table.fields });
     const lines = await openCsvLines({ name, chunks: counted, onWarning, onColumns }, format, {
       isKeyJson: codec.isKeyJson === true,
       isValueJson: codec.isValueJson === true,
@@ -89,6 +95,13 @@ export async function openImportInput(
     await close();
     throw error;
   }
+}
+
+/** Formats a stored key for a message. */
+export function shownKey(codec: RowCodec, stored: Uint8Array): string {
+  const { key } = codec.shownRow({ key: stored, value: stored, expiresAt: 0 }, true);
+  const text = codec.isKeyJson === true ? decodeUtf8(key) : readableKey(key);
+  return text.length > SHOWN_KEY_LENGTH ? `${text.slice(0, SHOWN_KEY_LENGTH)}...` : text;
 }
 
 function storedRow(row: ParsedLine, codec: RowCodec): ParsedLine {
@@ -116,7 +129,8 @@ function variantOf(flags: InputFlags, codec: RowCodec): string {
     flags['key-encoding'] ?? 'bytes',
     flags['value-encoding'] ?? 'bytes',
     ...(flags.isDefined === true ? ['defined'] : []),
-    ...(['merge', 'deep', 'update-only'] as const).filter((name) => flags[name] === true),
+    ...(flags.merge !== true ? [] : flags.deep === false ? ['merge'] : ['merge', 'deep']),
+    ...(flags['update-only'] === true ? ['update-only'] : []),
   ];
   return `#${checksumOf(target)}`;
 }

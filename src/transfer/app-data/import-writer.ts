@@ -13,7 +13,7 @@ import type { WriteOptions } from '../../requests/types.js';
 import { type CheckpointAfter, stopsImport } from '../import.js';
 import type { RowWrite } from '../rows/row-store.js';
 import { writeOf } from './defined-writer.js';
-import type { MergedRow, RowMerger } from './row-merger.js';
+import type { RowMerger } from './row-merger.js';
 
 /** The number of imported rows that share a transaction. */
 const STEP_ROWS = 256;
@@ -31,15 +31,14 @@ export interface ImportWriterOptions {
   readonly merger: RowMerger | undefined;
   /** If true, a line without a stored row is refused with NOKV_NOT_FOUND. It needs a `merger`. */
   readonly isUpdateOnly: boolean;
-  /** Called after the commit of each row of a merge. */
-  readonly onMerged: ((key: Uint8Array, merged: MergedRow) => void) | undefined;
-  /** Called after the commit of each row, with the value that it had before. */
-  readonly onWritten: ((before: Uint8Array | undefined, after: Uint8Array) => void) | undefined;
+  /** If false, a merge refuses a line whose row has been deleted since the check of that line. */
+  readonly createsRows: boolean;
+  /** Called after the commit of each row. */
+  readonly onWritten: ((isNew: boolean) => void) | undefined;
 }
 
 /** `hasExpiry` is true if the line states an expiry time, which may be 0 for none. */
 type LineWrite = Write & { readonly hasExpiry: boolean };
-type PlannedWrite = Write & { readonly merged?: MergedRow };
 type Refusals = (NokvError | undefined)[];
 
 export class ImportWriter {
@@ -128,21 +127,21 @@ export class ImportWriter {
     }, options);
     for (const [i, write] of planned.entries()) {
       if (write instanceof NokvError || errors[i] !== undefined) continue;
-      this.#options.onWritten?.(stored[i]?.value, valueOf(write));
-      if (write.merged !== undefined) this.#options.onMerged?.(write.key, write.merged);
+      this.#options.onWritten?.(stored[i] === undefined);
     }
     return errors;
   }
 
-  #merged(write: LineWrite, stored: ReadRow | undefined): PlannedWrite | NokvError {
-    const { merger, isUpdateOnly } = this.#options;
+  #merged(write: LineWrite, stored: ReadRow | undefined): Write | NokvError {
+    const { merger, isUpdateOnly, createsRows } = this.#options;
     if (isUpdateOnly && stored === undefined) return new NokvError('NOKV_NOT_FOUND', 'there is no row with its key');
+    if (!createsRows && stored === undefined) return new NokvError('NOKV_INVALID', 'its row has just been deleted');
     const merged = merger?.merge(stored?.value, valueOf(write));
     if (merged === undefined || merged instanceof NokvError) return merged ?? write;
     const { value } = merged;
-    if (write.hasExpiry) return { merged, ...write, value };
+    if (write.hasExpiry) return { ...write, value };
     // The write names the time that was read, so a row that has expired since then stays expired.
-    return { merged, ...write, value, expiry: fixedExpiry(stored?.expiresAt ?? 0) };
+    return { ...write, value, expiry: fixedExpiry(stored?.expiresAt ?? 0) };
   }
 
   async #buffer(

@@ -8,7 +8,7 @@ import type { ViewFlags } from './app-view.js';
 import { definedWriterOf } from './definitions.js';
 import { droppedPaths } from './field-paths.js';
 import { droppedNote } from './put-notes.js';
-import { RowFields } from './row-fields.js';
+import { type Fields, RowFields } from './row-fields.js';
 import { type MergedRow, RowMerger } from './row-merger.js';
 
 /** The application may write the row often, so a merge retries more often than the default. */
@@ -38,9 +38,9 @@ export async function mergeRow(
 ): Promise<{ value: Uint8Array; notes: string[] }> {
   const defined = await definedWriterOf(store, flags);
   const host = hostOf(await placeOf(store));
-  const merger = new RowMerger(new RowFields(flags['value-encoding']), {
+  const format = new RowFields(flags['value-encoding']);
+  const merger = new RowMerger(format, {
     isDeep,
-    isVerified: true,
     givenName: 'the given value',
   });
   return host.store.transaction(async (transaction) => {
@@ -52,7 +52,7 @@ export async function mergeRow(
     }
     const merged = merger.merge(stored.value, given);
     if (merged instanceof NokvError) throw merged;
-    if (!isDeep) refusePaths(merged);
+    if (!isDeep) refusePaths(format.decode(stored.value) ?? {}, merged);
     const { value, changes } = merged;
     // The write names the time that was read, so a row that has expired since then stays expired.
     const expiry = ttlMs === undefined ? fixedExpiry(stored.expiresAt) : { ttlMs };
@@ -65,13 +65,13 @@ export async function mergeRow(
     const dropped = changes.flatMap(({ path, before, after }) => droppedPaths(path, before, after));
     return {
       value,
-      notes: dropped.length === 0 ? [] : [droppedNote(dropped, '--deep keeps the nested fields')],
+      notes: dropped.length === 0 ? [] : [droppedNote(dropped, 'a merge without --no-deep keeps the nested fields')],
     };
   }, TRANSACTION);
 }
 
 /** Refuses a new name that looks like a path into a stored field, such as `address.city`. */
-function refusePaths({ stored = {}, changes }: MergedRow): void {
+function refusePaths(stored: Fields, { changes }: MergedRow): void {
   const path = changes.find(
     ({ column = '', isNew }) => isNew && Object.hasOwn(stored, column.split('.', 1)[0] as string),
   );
@@ -79,6 +79,6 @@ function refusePaths({ stored = {}, changes }: MergedRow): void {
   throw new NokvError(
     'NOKV_INVALID',
     `Cannot merge: ${JSON.stringify(path.column)} would be a new top-level field, not a nested one`,
-    { hint: 'Nothing was written. To change a nested field, give --deep' },
+    { hint: 'Nothing was written. To change a nested field, omit --no-deep' },
   );
 }

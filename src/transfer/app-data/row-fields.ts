@@ -5,13 +5,18 @@
  */
 
 import { coderOf, type EncodingName } from '../../encoding/encoding.js';
-import { encodeMsgpack, joinMsgpackFields, splitMsgpackFields } from '../../encoding/msgpack.js';
+import { encodeMsgpack, joinMsgpackFields, splitMsgpackFields, visitMsgpackItems } from '../../encoding/msgpack.js';
 import { decodeUtf8 } from '../../encoding/utf8.js';
-import { membersOf } from '../lines/json-text.js';
+import { elementsOf, membersOf } from '../lines/json-text.js';
 
 export type Fields = Readonly<Record<string, unknown>>;
 /** The encoded name and value of a field. In JSON, the name includes its colon. */
 export type FieldBytes = readonly [name: Uint8Array, value: Uint8Array];
+
+/** The first bytes of the arrays of MessagePack. A short array has its length in the low four bits. */
+const FIXARRAY = 0x90;
+const ARRAY_16 = 0xdc;
+const ARRAY_32 = 0xdd;
 
 /** True for a decoded object with fields, and false for an array, a date, a map and the like. */
 export function isPlainObject(value: unknown): value is Fields {
@@ -61,6 +66,30 @@ export class RowFields {
   join(fields: readonly FieldBytes[]): Uint8Array {
     const members = fields.map((field) => Buffer.concat(field));
     return this.encoding === 'msgpack' ? joinMsgpackFields(members) : Buffer.from(`{${members.join(',')}}`);
+  }
+
+  /** Like `split`, for the elements of a list. */
+  splitList(bytes: Uint8Array): Uint8Array[] | undefined {
+    if (this.encoding === 'json') return elementsOf(decodeUtf8(bytes)).map((json) => Buffer.from(json));
+    const type = bytes[0] ?? 0;
+    const start = (type & 0xf0) === FIXARRAY ? 1 : type === ARRAY_16 ? 3 : type === ARRAY_32 ? 5 : 0;
+    if (start === 0) return undefined;
+    const elements: Uint8Array[] = [];
+    try {
+      visitMsgpackItems(bytes, start, (_, part) => elements.push(part));
+    } catch {
+      return undefined;
+    }
+    return elements;
+  }
+
+  joinList(elements: readonly Uint8Array[]): Uint8Array {
+    if (this.encoding === 'json') return Buffer.from(`[${elements.map((one) => decodeUtf8(one)).join(',')}]`);
+    const { length } = elements;
+    const [type, lengthBytes] = length < 16 ? [FIXARRAY | length, 0] : length < 65_536 ? [ARRAY_16, 2] : [ARRAY_32, 4];
+    const header = Buffer.alloc(1 + lengthBytes, type);
+    if (lengthBytes > 0) header.writeUIntBE(length, 1, lengthBytes);
+    return Buffer.concat([header, ...elements]);
   }
 
   /** @throws TypeError for a name that MessagePack could not read back */

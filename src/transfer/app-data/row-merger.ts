@@ -7,16 +7,18 @@ import { isDeepStrictEqual } from 'node:util';
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { NokvError } from '../../base/errors.js';
 import { shown } from '../lines/row-line.js';
-import { firstStep, MERGE_DEPTH_MAX } from './field-paths.js';
+import { firstStep, isBlank, isPosition, MERGE_DEPTH_MAX } from './field-paths.js';
 import { type Fields, isPlainObject, type RowFields } from './row-fields.js';
 
 export interface MergeRules {
   /** Merges plain objects at every level, and reads a top-level name with dots as a path. */
   readonly isDeep?: boolean;
-  /** Refuses a merge whose result does not decode to the expected fields. It costs one more decoding. */
-  readonly isVerified?: boolean;
-  /** The top-level fields of the given object that are not written. */
-  readonly ignored?: readonly string[];
+  /** The top-level fields of the given object that hold the key. Only a new row gets them. */
+  readonly keyFields?: readonly string[];
+  /** If true, a blank value adds no element to a list, because a sheet fills the columns of a short list with those. */
+  readonly omitsBlankElements?: boolean;
+  /** Tells what other rows have at a path, where this row has nothing and a position such as 0 follows. */
+  readonly containerAt?: (path: readonly string[]) => 'arrays' | 'objects' | undefined;
   /** The name of the given object in errors. */
   readonly givenName?: string;
 }
@@ -35,12 +37,13 @@ export interface FieldChange {
 
 export interface MergedRow {
   readonly value: Uint8Array;
-  /** The decoded row before the merge, or undefined for a new row. */
-  readonly stored: Fields | undefined;
   readonly changes: readonly FieldChange[];
 }
 
-/** A field, or the row itself. Once an object has been split, `fields` takes the place of `bytes`. */
+/**
+ * A field, an element, or the row itself. Once an object or a list has been split, `fields` takes the place of `bytes`.
+ * The elements of a list are its fields "0", "1" and so on.
+ */
 interface Node {
   readonly name: Uint8Array;
   readonly bytes: Uint8Array;
@@ -64,20 +67,19 @@ export class RowMerger {
    * Returns `stored` with the fields of `given`, or an error with the code NOKV_INVALID. An absent row has no `stored`.
    */
   merge(stored: Uint8Array | undefined, given: Uint8Array): MergedRow | NokvError {
-    const { isDeep = false, ignored = [], givenName = 'the value in the file' } = this.#rules;
+    const { isDeep = false, keyFields = [], givenName = 'the value in the file' } = this.#rules;
     try {
       const columns = this.#fieldsOf(this.#rootOf(given, givenName));
-      if (stored === undefined && !isDeep) return { value: given, stored, changes: [] };
       const row = stored === undefined ? emptyObject(NO_BYTES) : this.#rootOf(stored, 'the stored value');
       const changes: FieldChange[] = [];
       for (const [column, node] of columns) {
-        if (ignored.includes(column)) continue;
+        if (stored !== undefined && keyFields.includes(column)) continue;
         if (isDeep) this.#writeAtPath(row, column, node, changes);
         else this.#write(row, [column], node, column, changes);
       }
       const value = this.#encode(row);
       this.#verify(row, value);
-      return { value, stored: stored && (row.value as Fields), changes };
+      return { value, changes };
     } catch (error) {
       if (error instanceof NokvError) return error;
       throw error;
@@ -106,7 +108,10 @@ export class RowMerger {
   }
 
   #split(object: Node): Map<string, Node> | undefined {
-    const [parts, values] = [this.#format.split(object.bytes), object.value as Fields];
+    const values = object.value as Fields;
+    const parts = Array.isArray(values)
+      ? this.#format.splitList(object.bytes)?.map((bytes, i) => [String(i), [NO_BYTES, bytes]] as const)
+      : this.#format.split(object.bytes);
     if (parts === undefined) return undefined;
     const fields = new Map<string, Node>();
     for (const [field, [name, bytes]] of parts) {
@@ -120,7 +125,7 @@ export class RowMerger {
   }
 
   /**
-   * Creates the parents that are absent or null. It refuses other parents that are not objects, which would be lost.
+   * Creates the parents that are absent or null. It refuses other parents than objects and lists, which would be lost.
    */
   #writeAtPath(row: Node, column: string, given: Node, changes: FieldChange[]): void {
     const path: string[] = [];
@@ -128,22 +133,33 @@ export class RowMerger {
       const fields = this.#fieldsOf(parent);
       const [field, rest] = firstStep(name, (one) => fields.has(one));
       if (path.push(field) > MERGE_DEPTH_MAX) throw refusal(TOO_DEEP);
+      const isNewElement = Array.isArray(parent.value) && !fields.has(field);
+      if (isNewElement && !isPosition(field)) throw notAnObject(column, path.slice(0, -1));
+      if (isNewElement && this.#rules.omitsBlankElements === true && isBlank(given.value)) return;
       if (rest === undefined) {
         const node = field === column ? given : { ...given, name: this.#encodeName(field) };
         return this.#write(parent, path, node, column, changes);
       }
       let child = fields.get(field);
       if (child?.value === undefined || child.value === null) {
-        fields.set(field, (child = emptyObject(this.#encodeName(field))));
+        fields.set(field, (child = this.#newParent(column, path, rest)));
       }
-      if (!isPlainObject(child.value)) {
-        throw refusal(
-          `${shown(column)} leads into ${shown(path.join('.'))}, which is not an object`,
-          'Give the whole field',
-        );
-      }
+      if (!isPlainObject(child.value) && !Array.isArray(child.value)) throw notAnObject(column, path);
       [parent, name] = [child, rest];
     }
+  }
+
+  #newParent(column: string, path: readonly string[], rest: string): Node {
+    const node = emptyObject(this.#encodeName(path.at(-1) as string));
+    if (!isPosition(rest.split('.', 1)[0] as string)) return node;
+    const container = this.#rules.containerAt?.(path);
+    if (container !== undefined) return container === 'arrays' ? { ...node, value: [] } : node;
+    const list = path.join('.');
+    throw new NokvError(
+      'NOKV_INVALID',
+      `Cannot merge: ${shown(column)} leads into ${shown(list)}, which is absent and could be a list or an object`,
+      { hint: 'Nothing was written. Give the whole field', details: { list } },
+    );
   }
 
   /** Writes `given` into the field of `parent` that `path` ends with. */
@@ -183,8 +199,9 @@ export class RowMerger {
     }
   }
 
-  #encode({ bytes, fields }: Node): Uint8Array {
+  #encode({ bytes, value, fields }: Node): Uint8Array {
     if (fields === undefined) return bytes;
+    if (Array.isArray(value)) return this.#format.joinList(elementsIn(fields).map((node) => this.#encode(node)));
     return this.#format.join([...fields.values()].map((node) => [node.name, this.#encode(node)]));
   }
 
@@ -193,7 +210,7 @@ export class RowMerger {
    * merge can break.
    */
   #verify(row: Node, value: Uint8Array): void {
-    if (this.#rules.isVerified !== true || this.#format.encoding === 'json') return;
+    if (this.#format.encoding === 'json') return;
     if (!isDeepStrictEqual(this.#format.decode(value), expectedValue(row))) throw refusal(OTHERS_CHANGE);
   }
 }
@@ -205,8 +222,24 @@ function emptyObject(name: Uint8Array): Node {
   return { name, bytes: NO_BYTES, value: {}, fields: new Map() };
 }
 
+function elementsIn(list: ReadonlyMap<string, Node>): Node[] {
+  return Array.from({ length: list.size }, (_, i) => {
+    const element = list.get(String(i));
+    if (element !== undefined) return element;
+    throw refusal(`a list would have a gap at position ${i}`, 'Give that element too, or the whole list');
+  });
+}
+
+function notAnObject(column: string, path: readonly string[]): NokvError {
+  return refusal(
+    `${shown(column)} leads into ${shown(path.join('.'))}, which is not an object`,
+    'Give the whole field',
+  );
+}
+
 function expectedValue({ value, fields }: Node): unknown {
   if (fields === undefined) return value;
+  if (Array.isArray(value)) return elementsIn(fields).map(expectedValue);
   const changed = [...fields].filter(([, node]) => node.isWritten === true || node.fields !== undefined);
   return {
     ...(value as Fields),

@@ -1,6 +1,6 @@
 /**
- * Converts the cells of a CSV record to a line of JSON Lines (row-line.ts). A cell is text unless the user gives its
- * column a type, so that a code such as 007 is never taken for a number.
+ * Converts the cells of a CSV record to a line of JSON Lines (row-line.ts). A cell is text unless the user or the
+ * stored rows give its column a type, so that a code such as 007 is never taken for a number.
  */
 
 import { NokvError } from '../../base/errors.js';
@@ -31,6 +31,16 @@ export interface CsvParts extends JsonParts {
   readonly hasValueDates: boolean;
 }
 
+/** What the cells of a column become. */
+export interface ColumnUse {
+  readonly name: string;
+  /** For a key column, the empty path, or its position in the tuple. */
+  readonly keyPath: readonly string[] | undefined;
+  /** True if a cell is the whole value. */
+  readonly isValue: boolean;
+  readonly isField: boolean;
+}
+
 /** A clause that says why a record is not a row. */
 export class BadRecord extends Error {}
 
@@ -56,7 +66,8 @@ export class Columns {
   readonly #names: readonly string[];
   /** The start of each column's member in an object, or undefined for a column without a name. */
   readonly #members: readonly (string | undefined)[];
-  readonly #types: ColumnType[];
+  /** A column without a type is text. */
+  readonly #types: (ColumnType | undefined)[];
   readonly #keys: readonly number[];
   readonly #value: number | undefined;
   readonly #expiry: number | undefined;
@@ -89,7 +100,7 @@ export class Columns {
     if (this.#keys.length > 1 && parts.isKeyJson !== true) {
       throw this.#refusal('several key columns make a tuple, which is not text', 'Give --key-encoding ordered');
     }
-    this.#types = names.map(() => 'text');
+    this.#types = names.map(() => undefined);
     for (const [name, type] of options.types ?? []) this.#types[this.#indexOf(name)] = type;
     const has = (wanted: string): boolean => names.some((name) => isSameName(name, wanted));
     const isRowFile =
@@ -116,6 +127,22 @@ export class Columns {
       header: this.#header.filter((name) => name !== ''),
       keyFields: this.#keys.map((i) => this.#names[i] as string),
     };
+  }
+
+  /** The columns that have no type yet. */
+  get untyped(): ColumnUse[] {
+    return this.#names.flatMap((name, i) => {
+      if (name === '' || this.#types[i] !== undefined) return [];
+      const part = this.#keys.indexOf(i);
+      const keyPath = part < 0 ? undefined : this.#keys.length > 1 ? [String(part)] : [];
+      const isValue = i === this.#value && this.#parts.isValueJson === true;
+      return [{ name, keyPath, isValue, isField: this.#value === undefined }];
+    });
+  }
+
+  /** Gives types to the columns that have none. Call it before the first record is converted. */
+  setTypes(types: ReadonlyMap<string, ColumnType>): void {
+    for (const [i, name] of this.#names.entries()) this.#types[i] ??= types.get(name);
   }
 
   /** @throws BadRecord */

@@ -10,11 +10,11 @@
 import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import { utf8Chunks } from '../../env/input-text.js';
-import type { CsvOptions, FileFields } from '../import-format.js';
+import type { CsvOptions } from '../import-format.js';
 import type { LineReader } from '../lines/line-reader.js';
 import { type ParsedLine, parseLine } from '../lines/parse-line.js';
 import type { JsonParts } from '../lines/row-line.js';
-import { BadRecord, Columns, type CsvParts, withIndexNames } from './columns.js';
+import { BadRecord, Columns, type CsvParts } from './columns.js';
 import { readAhead, resumed } from './file-head.js';
 import { findLayout, HEAD_BYTES, UTF8_BOM } from './layout.js';
 import { type CsvRecord, NOT_UTF8, QUOTES_ADVICE, readRecords, textOfCells } from './records.js';
@@ -30,8 +30,8 @@ export interface CsvInput {
   readonly chunks: AsyncIterator<Uint8Array>;
   /** Called if a title above the header is skipped. */
   readonly onWarning: (text: string) => void;
-  /** Called with the names of the columns, once they are checked. */
-  readonly onColumns?: (names: readonly string[], fields: FileFields | undefined) => void;
+  /** Called with the columns, once they are checked. */
+  readonly onColumns?: (columns: Columns) => void;
 }
 
 /**
@@ -68,7 +68,7 @@ export async function openCsvLines(
     skipped += header.lines;
   }
   const columns = new Columns(names, { ...options, delimiter }, parts, where);
-  onColumns?.(withIndexNames(names), columns.fields);
+  onColumns?.(columns);
   return linesOf(skipped, first, batches, (record) => lineOf(record, columns));
 }
 

@@ -80,14 +80,22 @@ export function membersOf(object: string): [name: string, json: string][] {
   return members;
 }
 
-/** Returns the offset of the comma or brace that follows the value of a member. */
+/** Returns the compact text of each element of an array. */
+export function elementsOf(array: string): string[] {
+  const json = compactJson(array);
+  const elements: string[] = [];
+  for (let at = 1; at < json.length - 1; at++) elements.push(json.slice(at, (at = valueEnd(json, at))));
+  return elements;
+}
+
+/** Returns the offset of the comma, brace or bracket that follows a member or an element. */
 function valueEnd(json: string, start: number): number {
   let at = start;
   for (let depth = 0; at < json.length; at++) {
     const character = json[at];
     if (character === '"') at = stringEnd(json, at) - 1;
     else if (character === '{' || character === '[') depth++;
-    else if (depth === 0 && (character === ',' || character === '}')) break;
+    else if (depth === 0 && (character === ',' || character === '}' || character === ']')) break;
     else if (character === '}' || character === ']') depth--;
   }
   return at;

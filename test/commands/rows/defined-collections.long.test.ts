@@ -20,8 +20,8 @@ import Shell from '../../../src/commands/shell.js';
 import Watch from '../../../src/commands/watch.js';
 import { markForRebuild } from '../../../src/indexes/tools/tools.js';
 import { plainCheckOf, withDefinition } from '../../../src/transfer/app-data/definitions.js';
-import * as comparison from '../../../src/transfer/app-data/import-comparison.js';
 import { ImportWriter } from '../../../src/transfer/app-data/import-writer.js';
+import { RowCheck } from '../../../src/transfer/app-data/row-check.js';
 import { DbRows } from '../../../src/transfer/rows/db-rows.js';
 import { openShellStore, type ShellPlace } from '../../../src/transfer/rows/shell-store.js';
 import {
@@ -125,8 +125,8 @@ describe.each<Shape>(['a workdir', 'a workdir with a member', 'a cluster'])('on 
         return refusals;
       }),
     );
-    expect((await run(Import, '', file)).stderr).toContain('killed');
-    expect(JSON.parse(await out(Import, '--json', file))).toMatchObject({
+    expect((await run(Import, '--allow repeated-keys', file)).stderr).toContain('killed');
+    expect(JSON.parse(await out(Import, '--allow repeated-keys --json', file))).toMatchObject({
       data: { continued_from: { line: 3 }, total: { rows: 3, bad_lines: 0 } },
     });
     await verify();
@@ -170,10 +170,10 @@ describe('a collection that a program defines while a command runs', () => {
     const { home, program, raw } = await shop('a workdir with a member');
     const file = join(home, 'late.jsonl');
     writeFileSync(file, lineAt(0));
-    // The comparison runs when the first batch has been read.
-    vi.spyOn(comparison, 'compareImport').mockImplementationOnce(async (...args) => {
+    // The check runs when the first lines have been read.
+    vi.spyOn(RowCheck.prototype, 'judge').mockImplementationOnce(async () => {
       await program((db) => db.define('late', ENCODINGS));
-      return comparison.compareImport(...args);
+      return undefined;
     });
     expectFailure(await raw(Import, '--collection late --value-encoding json', file), 7, 'has just changed');
     expect((await raw(Import, '--collection late', file)).status).toBe(0);
@@ -290,19 +290,13 @@ it('an import with --skip-bad names the duplicates, and does not miss them when 
   await verify();
 });
 
-it('an import warns of a column that is named like the path of an index', async () => {
-  const { home, run } = await shop('a workdir');
+it('an import refuses a column that is named like the path of an index', async () => {
+  const { home, run, out } = await shop('a workdir');
   const file = join(home, 'users.csv');
   writeFileSync(file, 'id,address.city\na,Rome\nb,Oslo\n');
-  const { status, stderr } = await run(Import, '--key-column id', file);
-  expect([status, stderr.match(/warning: the index "city" .* "address.city"/g)?.length]).toEqual([0, 1]);
-  writeFileSync(file, 'id,address,a.b\na,"{""city"":""Rome""}",1\n');
-  const nested = await run(Import, '--key-column id --column-type address=json --merge --quiet', file);
-  // No index uses the column a.b, so only the merge warns of it.
-  expect([nested.status, nested.stderr.match(/warning: .*? in 1 row|warning/g)]).toEqual([
-    0,
-    ['warning: the merge has added "a.b" in 1 row'],
-  ]);
+  expectFailure(await run(Import, '--key-column id --allow new-fields', file), 2, 'top-level field with dots');
+  await out(Import, '--key-column id --merge --allow new-rows', file);
+  expect(await out(IndexGet, 'city Rome --keys-only')).toBe('a\n');
 });
 
 it('reads beside a program that holds the workdir', async () => {

@@ -171,22 +171,22 @@ describe.each(SHAPES)('on %s', (shape) => {
     }
   });
 
-  it('put --merge names the nested fields that it drops, and --deep keeps them', async () => {
+  it('put --merge keeps nested fields, and --no-deep names those that it drops', async () => {
     const { inOrders, withOrders } = await shop(shape);
     await withOrders((orders) => orders.put(1, { to: { street: 'Main', city: 'Leeds', zip: 'N1' }, ...KEPT }));
     const row = () => withOrders(async (orders) => orders.get(1));
     expect((await inOrders(Put, '1 {"to":{}} --deep')).status).toBe(2);
-    expect((await inOrders(Put, '1 {"to.zip":"B2"} --merge')).stderr).toContain('give --deep');
-    expect(await inOrders(Put, '1 {"to":{"city":"Oslo"},"to.zip":"B2"} --merge --deep')).toEqual({
+    expect((await inOrders(Put, '1 {"to.zip":"B2"} --merge --no-deep')).stderr).toContain('omit --no-deep');
+    expect(await inOrders(Put, '1 {"to":{"city":"Oslo"},"to.zip":"B2"} --merge')).toEqual({
       status: 0,
       stdout: '',
       stderr: '',
     });
     expect(await row()).toEqual({ to: { street: 'Main', city: 'Oslo', zip: 'B2' }, ...KEPT });
-    expect(await inOrders(Put, '1 {"to":{"city":"Rome"}} --merge')).toEqual({
+    expect(await inOrders(Put, '1 {"to":{"city":"Rome"}} --merge --no-deep')).toEqual({
       status: 0,
       stdout: '',
-      stderr: expect.stringMatching(/^dropped the fields "to.street", "to.zip"; --deep/) as string,
+      stderr: expect.stringMatching(/^dropped the fields "to.street", "to.zip"; .* --no-deep/) as string,
     });
     expect(await row()).toEqual({ to: { city: 'Rome' }, ...KEPT });
   });

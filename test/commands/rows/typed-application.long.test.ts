@@ -125,25 +125,21 @@ describe.each<Shape>(['a workdir', 'a workdir with a member', 'a cluster'])('on 
     expect((await onTerminal(Count, '--prefix ffff --key-format hex')).stdout).toBe('52\n');
   });
 
-  it('an import warns of names, types and keys, and the fixes that it names work', async () => {
+  it('an import takes the stored types, and refuses other names and keys', async () => {
     const { out, load } = await tracker(shape);
     const record = ['41', '["new"]', '2026-02-01', '2026-02-02', ''];
     const first = await load(sheetOf([['ID', 'Tags', 'Created_At', 'closedAt', 'note'], record], ';'), 'tickets');
-    expect(first).toMatchObject(answer(0, 'Write "id", "tags", "createdAt" in the header'));
-    expect(first.stderr).toContain('as keys, the file has text, but the stored rows have numbers');
-    await out(Shell, '', ...script('use tickets', 'del "41"'));
-    const fixes = first.stderr.match(/--column-type \w+=\w+|--empty-as-null/g)?.join(' ');
-    expect(await load(sheetOf([Object.keys(ticketAt(1)), record], ';'), `tickets ${fixes}`)).toMatchObject(SILENT);
+    expect(first).toMatchObject(answer(2, 'it has "Tags", but the index "tag" reads "tags"'));
+    expect(await load(sheetOf([Object.keys(ticketAt(1)), record], ';'), 'tickets --empty-as-null')).toMatchObject(
+      SILENT,
+    );
     expect(await out(IndexGet, 'tag new --collection tickets')).toBe(
       '41\t{"id":41,"tags":["new"],"createdAt":{"$date":"2026-02-01T00:00:00.000Z"},' +
         '"closedAt":{"$date":"2026-02-02T00:00:00.000Z"},"note":null}\n',
     );
-    expect(await load('id,Email\nu2,ada@x\n', 'users')).toMatchObject(answer(0, 'nor refuse duplicates'));
-    expect(await load('id,email\nU3,c@x\n', 'users')).toMatchObject(
-      answer(0, 'Change the keys of the file to lower case'),
-    );
+    expect(await load('id,Email\nu2,ada@x\n', 'users')).toMatchObject(answer(2, 'the index "email" reads'));
     expect(await load('id,email\nU1,d@x\n', 'users')).toMatchObject(
-      answer(0, '"U1" differs only in case from the stored key "u1"'),
+      answer(2, '"U1" differs only in case from the stored key "u1"'),
     );
     expect(await load('id,email\nu1,ada@x\nu2,b@x\n', 'users')).toMatchObject(SILENT);
   });
@@ -199,16 +195,18 @@ it('the commands show, check and rebuild every kind of index, and keep the types
   expect(await run(Get, '"9" --collection tickets')).toMatchObject(answer(3, '7 is a number'));
 });
 
-it('an import compares a plain collection too, also after a stop at its first record, and needs no sample', async () => {
-  const { load } = await tracker('a workdir');
+it('an import compares a plain collection too, also after a stop at its first record, and needs no right to list it', async () => {
+  const { load, out } = await tracker('a workdir');
   const plain = 'plain --key-encoding ordered --value-encoding msgpack';
   expect((await load('id,n\n,1\n', 'plain')).status).toBe(2);
   expect((await load('id,n\n,1\n', plain)).status).toBe(2);
-  expect(await load('id,n\na,1\n', 'plain')).toMatchObject(answer(0, '--column-type n=number'));
+  expect(await load('id,n\na,1\n', 'plain')).toMatchObject(SILENT);
+  expect(await out(Get, 'a --collection plain')).toBe('{"id":"a","n":1}\n');
   vi.spyOn(DbRows.prototype, 'scan').mockImplementation(() => {
     throw new NokvError('NOKV_DENIED', 'Permission denied');
   });
   expect(await load('id,N\nb,1\n', plain)).toMatchObject(SILENT);
+  expect(await load('id,N\na,1\n', plain)).toMatchObject(answer(2, 'would erase'));
 });
 
 it('the shell completes names, and stays in its collection unless a switch succeeds', async () => {

@@ -1,4 +1,4 @@
-/** `nokv import --collection` with --merge, --deep, --update-only, --dry-run and --omit-empty, and its warnings. */
+/** `nokv import --collection` with --merge, --update-only, --dry-run and --omit-empty, in every shape. */
 
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -50,24 +50,24 @@ const SHAPES: Shape[] = ['a workdir', 'a workdir with a member', 'a cluster'];
 describe.each(SHAPES.flatMap((shape) => [[shape, true] as const, [shape, false] as const]))(
   'on %s, defined: %s',
   (shape, isDefined) => {
-    it('a dry run counts and warns, and a merge keeps the other fields and the expiry', async () => {
+    it('a dry run counts, and a merge keeps the other fields and the expiry', async () => {
       const { run, rows, withUsers } = await shop(shape, isDefined);
       const before = await rows();
       const lines = ['id,name,email', 'a,Ada,ada@x', 'b,,b@x', 'n,New,a@x', 'n,,n@x'];
-      const dry = await run(lines, '--dry-run');
-      expect(dry.stdout).toBe('1 new row, 3 replaced rows (dry run, nothing was written)\n');
-      expect(dry.stderr).toContain(
-        'lacks the columns "hash", "at", "roles", "count", so the rows that it replaces lose',
+      expect((await run(lines, '--dry-run')).stderr).toContain(
+        'erase the stored fields "hash", "at", "roles", "count"',
       );
-      expect(dry.stderr).toContain('would erase "hash" in 2 rows');
-      const merged = await run(lines, '--dry-run --merge --json');
+      const dry = await run(lines, '--dry-run --replace --allow repeated-keys');
+      expect(dry.stdout).toBe('1 new row, 3 replaced rows (dry run, nothing was written)\n');
+      const merge = '--merge --omit-empty --allow repeated-keys,new-rows';
+      const merged = await run(lines, `${merge} --dry-run --json`);
       expect(JSON.parse(merged.stdout)).toMatchObject({
         data: { rows: 4, dry_run: { new_rows: 1, replaced_rows: 3 } },
       });
       expect(merged.stderr).not.toContain('erase');
       expect(await rows()).toEqual(before);
 
-      expect((await run(lines, '--merge --omit-empty')).status).toBe(0);
+      expect((await run(lines, merge)).status).toBe(0);
       expect(await rows()).toStrictEqual({
         ...before,
         a: { ...userOf('a'), name: 'Ada', email: 'ada@x' },
@@ -77,7 +77,7 @@ describe.each(SHAPES.flatMap((shape) => [[shape, true] as const, [shape, false] 
       expect(expiries.map((entry) => entry?.expiresAt)).toEqual([EXPIRES_AT, 0]);
     });
 
-    it('a merge refuses a stored value without fields, and resumes', async () => {
+    it('a merge refuses a stored value without fields, unless it may skip the line', async () => {
       const { run, rows, withUsers } = await shop(shape, isDefined);
       await withUsers((users) => users.put('b', 'text' as unknown as Row));
       const lines = ['id,name', 'a,Ada', 'b,Bob', 'c,Cy'];
@@ -89,7 +89,7 @@ describe.each(SHAPES.flatMap((shape) => [[shape, true] as const, [shape, false] 
         ]);
       }
       const { status, stderr } = await run(lines, '--merge --skip-bad');
-      expect([status, stderr]).toEqual([0, expect.stringContaining('resuming after line 2')]);
+      expect([status, stderr]).toEqual([0, expect.stringContaining('left out line 3')]);
       expect(await rows()).toEqual({
         a: { ...userOf('a'), name: 'Ada' },
         b: 'text',
@@ -97,12 +97,12 @@ describe.each(SHAPES.flatMap((shape) => [[shape, true] as const, [shape, false] 
       });
     });
 
-    it('--update-only --deep changes nested fields, and adds no row and no key column', async () => {
+    it('--update-only changes nested fields, and adds no row and no key column', async () => {
       const { run, rows, withUsers } = await shop(shape, isDefined);
       await withUsers((users) => users.put('b', { email: 'b@x', to: { street: 'Main', zip: 1 } }));
       const before = await rows();
       const lines = ['ID,to.zip', 'Total,9', 'b,2'];
-      const flags = '--update-only --deep --column-type to.zip=number';
+      const flags = '--update-only';
       const stderr = 'left out line 2: there is no row with its key ';
       expect(await run(lines, `${flags} --dry-run`)).toEqual({
         status: 0,
@@ -110,12 +110,12 @@ describe.each(SHAPES.flatMap((shape) => [[shape, true] as const, [shape, false] 
         stderr,
       });
       for (const bad of [
-        await run(lines, '--update-only'),
-        await run(['id,name,to.zap', 'b,Bob,'], `--update-only --deep --omit-empty`),
+        await run(lines, '--update-only --no-deep'),
+        await run(['id,name,to.zap', 'b,Bob,'], `--update-only --omit-empty`),
       ]) {
         expect(bad).toMatchObject({
           status: 2,
-          stderr: expect.stringMatching(/no stored row has the field "to.z.p".*(--deep|mean "to.zip")/) as string,
+          stderr: expect.stringMatching(/no stored row has the field "to.z.p"/) as string,
         });
       }
       expect(await rows()).toEqual(before);
@@ -130,8 +130,9 @@ describe.each(SHAPES.flatMap((shape) => [[shape, true] as const, [shape, false] 
       it('a refused line leaves no trace in a later line of its key', async () => {
         const { run, rows } = await shop(shape, isDefined);
         const lines = ['id,name,email', 'a,Wrong,b@x', 'a,,new@x', 'n,,new@x'];
-        expect((await run(lines, '--merge --dry-run')).status).toBe(9);
-        const flags = '--merge --omit-empty --skip-bad';
+        const merge = '--merge --omit-empty --allow repeated-keys,new-rows';
+        expect((await run(lines, `${merge} --dry-run`)).status).toBe(9);
+        const flags = `${merge} --skip-bad`;
         expect((await run(lines, `${flags} --dry-run`)).stdout).toContain(
           '0 new rows, 1 merged row, 2 bad lines left out',
         );
@@ -163,7 +164,7 @@ describe.each(SHAPES.flatMap((shape) => [[shape, true] as const, [shape, false] 
   },
 );
 
-it('warns of a field that only a replaced row in the middle has, and of empty cells', async () => {
+it('refuses to erase a field that only a row in the middle has', async () => {
   const { run, rows, withUsers } = await shop('a workdir', false);
   await withUsers(async (users) => {
     await users.clear();
@@ -180,8 +181,7 @@ it('warns of a field that only a replaced row in the middle has, and of empty ce
   });
   const lines = ['id,due', 'u130,'];
   const { stderr } = await run(lines, '--column-type due=date --dry-run');
-  expect(stderr).toContain('lacks the column "token", so');
-  expect(stderr).toContain('"due" become null, but the stored rows omit that field instead. Give --omit-empty');
+  expect(stderr).toContain('erase the stored field "token"');
   expect((await run(lines, '--column-type due=date --omit-empty --merge --quiet')).stderr).toBe('');
   expect((await rows())['u130']).toStrictEqual({ id: 'u130', token: 't' });
 });
@@ -196,7 +196,7 @@ it.each([true, false])('a merge removes the expiry time for a 0, defined: %s', a
   });
   const file = join(home, 'rows.jsonl');
   writeFileSync(file, '{"key":"a","value":{"n":1},"expires_at":0}\n{"key":"b","value":{"n":1}}\n');
-  const flags = '--collection u --key-encoding utf8 --value-encoding json --merge'.split(' ');
+  const flags = '--collection u --key-encoding utf8 --value-encoding json --merge --allow new-fields'.split(' ');
   expect((await runInProcess(Import, [file, ...flags, ...target])).status).toBe(0);
   await program(async (db) => {
     const users = await usersOf(db);
@@ -234,6 +234,8 @@ it('a dry run creates no database, and the flags refuse what they cannot do', as
     '--dry-run',
     '--update-only',
     '--collection users --deep',
+    '--collection users --value-encoding json --merge --replace',
+    '--collection users --value-encoding json --update-only --allow new-rows',
     '--collection users --merge --column-family lock',
     '--omit-empty --empty-as-null',
     '--omit-empty --value-column name',
@@ -246,91 +248,6 @@ it('a dry run creates no database, and the flags refuse what they cannot do', as
   vi.stubEnv('NOKV_DRY_RUN', 'true');
   onTestFinished(() => void vi.unstubAllEnvs());
   expect((await run('--collection users --value-encoding json')).stdout).toMatch(/^1 row/);
-});
-
-describe('the warnings of a merge', () => {
-  const ROW = { name: 'Ada', seats: 5, to: { street: 'Main', zip: 'A1' } };
-
-  it.each<[string, string[], string, RegExp, Row]>([
-    [
-      'a dotted header',
-      ['id,to.zip', 'a,B2'],
-      '',
-      /"to.zip" in 1 row at the top level.* Give --deep/,
-      { 'to.zip': 'B2' },
-    ],
-    [
-      'a header in another case',
-      ['id,Name', 'a,Al'],
-      '',
-      /"Name" in 1 row. An added field stays.* --update-only/,
-      { Name: 'Al' },
-    ],
-    [
-      'a misspelt header',
-      ['id,nmae', 'a,Al', 'a,Al'],
-      '',
-      /"nmae" in 1 row. An added field stays.* --update-only/,
-      { nmae: 'Al' },
-    ],
-    [
-      'the key column',
-      ['id,name', 'a,Al'],
-      '',
-      /key column as a field: "id" in 1 row.* Give --update-only/,
-      { name: 'Al' },
-    ],
-    [
-      'empty cells',
-      ['id,name,seats', 'a,,'],
-      '--column-type seats=number',
-      /empty cells: "name" in 1 row, "seats" in 1 row. Give --omit-empty/,
-      { name: '', seats: null },
-    ],
-    [
-      'a partial object',
-      ['id,to', 'a,"{""zip"":""B2""}"'],
-      '--column-type to=json',
-      /nested fields: "to.street" in 1 row. Give --deep/,
-      { to: { zip: 'B2' } },
-    ],
-    [
-      'a line of totals',
-      ['id,name', 'a,Al', 'Total,1'],
-      '',
-      /1 row with a new key: Total\..* Give --update-only/,
-      { name: 'Al' },
-    ],
-    [
-      'the type of a nested field',
-      ['id,to.zip', 'a,7'],
-      '--deep --column-type to.zip=number',
-      /"to.zip" has numbers, but the stored rows have text/,
-      { to: { street: 'Main', zip: 7 } },
-    ],
-  ])('name %s, in the dry run too, and the rows are written', async (_, lines, flags, warning, changed) => {
-    const { run, rows, withUsers } = await shop('a workdir', false);
-    await withUsers(async (users) => {
-      await users.clear();
-      await users.put('a', ROW);
-    });
-    for (const mode of ['--merge --dry-run', '--merge']) {
-      const { status, stderr } = await run(lines, `${mode} ${flags}`);
-      expect([status, stderr]).toEqual([0, expect.stringMatching(warning)]);
-      expect(stderr).not.toContain('import it again');
-    }
-    expect((await rows())['a']).toStrictEqual({ ...ROW, id: 'a', ...changed });
-  });
-
-  it('cover the lines after the first batch, and spare a field that other rows have', async () => {
-    const { run, withUsers } = await shop('a workdir', false);
-    await withUsers((users) => users.put('c', { ...userOf('c'), note: 'n' }));
-    const filler = Array.from({ length: 100 }, () => JSON.stringify({ id: 'a', note: 'x'.repeat(1000), name: null }));
-    expect((await run(filler, '--merge --dry-run')).stderr).toBe('');
-    const lines = [...filler, '{"id":"b","nmae":"Bob"}'];
-    expect((await run(lines, '--merge --dry-run')).stderr).toContain('"nmae" in 1 row');
-    expect((await run(lines, '--update-only')).stderr).toContain('no stored row has the field "nmae"');
-  });
 });
 
 it('--update-only finds a rare field, fails if no key matches, and resumes after the lines that it left out', async () => {

@@ -17,7 +17,7 @@ function mergerOf(encoding: 'json' | 'msgpack', rules?: MergeRules) {
 }
 
 const [json, msgpack] = [mergerOf('json'), mergerOf('msgpack')];
-const DEEP = { isDeep: true, isVerified: true };
+const DEEP = { isDeep: true };
 const [deepJson, deepMsgpack] = [mergerOf('json', DEEP), mergerOf('msgpack', DEEP)];
 const packed = (value: unknown): Buffer => Buffer.from(encodeMsgpack(value));
 const text = (value: string): Buffer => Buffer.from(value);
@@ -97,6 +97,11 @@ it.each<[string, object | undefined, object, object]>([
     { 'No. of': 1, 'Qty.': 2, '.a': 3, 'a..b': 4 },
     { 'No. of': 1, 'Qty.': 2, '.a': 3, 'a..b': 4 },
   ],
+  ['elements of a list', { a: [1, [2], 3] }, { 'a.0': 9, 'a.1.1': 8, 'a.3': 7 }, { a: [9, [2, 8], 3, 7] }],
+  ['a field of an element', { a: [{ b: ']', c: 2 }] }, { 'a.0.c': 9 }, { a: [{ b: ']', c: 9 }] }],
+  ['the first element', { a: [] }, { 'a.0': 1 }, { a: [1] }],
+  ['a long list', { a: Array(15).fill(0) }, { 'a.15': 0 }, { a: Array(16).fill(0) }],
+  ['a number as the name of a field', { a: {} }, { 'a.0': 1 }, { a: { 0: 1 } }],
   ['inherited names', {}, { 'constructor.name': 1 }, { constructor: { name: 1 } }],
 ])('a deep merge takes %s', (_, stored, given, expected) => {
   const asJson = (value: object): Buffer => text(JSON.stringify(value));
@@ -133,9 +138,12 @@ it('a deep merge treats __proto__ as an ordinary name, which only MessagePack ca
 it('a deep merge refuses what would lose data, and excessive depth', () => {
   const reasonOf = (stored: Uint8Array, given: object): string =>
     (deepMsgpack.merged(stored, packed(given)) as NokvError).message;
-  for (const a of ['text', 0, [1], new Date(0), new Map()]) {
+  for (const a of ['text', 0, new Date(0), new Map()]) {
     expect(reasonOf(packed({ a }), { 'a.0': 1 })).toContain('"a", which is not an object');
   }
+  expect(reasonOf(packed({ a: [1] }), { 'a.b': 1 })).toContain('"a", which is not an object');
+  expect(reasonOf(packed({ a: [1] }), { 'a.2': 1 })).toContain('gap at position 1');
+  expect(reasonOf(packed({}), { 'a.0': 1 })).toContain('could be a list or an object');
   expect(reasonOf(packed({ a: { b: new Map([['c', 1]]) } }), { a: { b: { d: 2 } } })).toContain('"a.b" is a map');
   // The field a is a record of msgpackr instead of a map.
   expect(reasonOf(Buffer.from('81a161d4724091a17801', 'hex'), { a: { y: 1 } })).toContain('would change');

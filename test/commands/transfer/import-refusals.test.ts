@@ -1,0 +1,131 @@
+/** What `nokv import` refuses before it writes, and the flags that state the other intent. */
+
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import { expect, it, vi } from 'vitest';
+import Import from '../../../src/commands/import.js';
+import { commandTarget } from '../support/command-target.js';
+import { runInProcess } from '../support/in-process.js';
+
+type Row = Record<string, unknown>;
+
+const ENCODINGS = { keyEncoding: 'ordered', valueEncoding: 'msgpack' } as const;
+const ADA = { id: 'a', email: 'a@x', age: 40, tags: ['x', 'y'], to: { city: 'Rome', zip: 1 }, at: new Date(0) };
+
+async function shop(stored: readonly Row[] = [ADA]) {
+  const { home, target, program } = await commandTarget('a workdir');
+  await program(async (db) => {
+    const users = await db.define<string, Row>('users', ENCODINGS);
+    await users.index('email', { fields: ['email'], unique: true });
+    await users.index('age', { fields: ['age'] });
+    await users.index('city', { fields: ['to.city'] });
+    await users.index('tag', { fields: ['tags'], each: 'tags' });
+    await users.batch(stored.map((value) => ({ type: 'put', key: value['id'] as string, value })));
+  });
+  const plain = async (text: string, flags: string, isPipe = false) => {
+    const file = join(home, 'rows');
+    writeFileSync(file, text);
+    // Small chunks make a refused line begin in an earlier chunk than the one that ends it.
+    const chunks = (text.match(/[^]{1,7}/g) ?? []).map((part) => Buffer.from(part));
+    if (isPipe) vi.spyOn(process, 'stdin', 'get').mockReturnValue(Readable.from(chunks) as typeof process.stdin);
+    const answer = await runInProcess(Import, [isPipe ? '-' : file, ...flags.split(' ').filter(Boolean), ...target]);
+    return { ...answer, stderr: answer.stderr.replace(/\s+/g, ' ') };
+  };
+  const run = (text: string, flags = '', isPipe = false) =>
+    plain(text, `--collection users --key-column id ${flags}`, isPipe);
+  const rows = (): Promise<Row[]> =>
+    program(async (db) => [...(await db.define<string, Row>('users', ENCODINGS)).scan()].map(({ value }) => value));
+  return { run, plain, rows, program };
+}
+
+const refusal = (reason: RegExp) => ({ status: 2, stderr: expect.stringMatching(reason) as string });
+const WHOLE = '"email":"a@x","age":1,"tags":[],"at":null';
+
+it.each<[string, string, RegExp, string]>([
+  ['id,email\nn,n@x\na,a@x', '', /line 3 .* erase the stored fields "age", "tags", "to", "at".* --merge/, '--replace'],
+  [`{"id":"a",${WHOLE},"to":{"city":"Oslo"}}`, '', /erase the stored field "to.zip"/, '--replace'],
+  ['id,email\nn,n@x\nn,m@x\n', '', /line 3 .* earlier line has the key "n"/, '--allow repeated-keys'],
+  ['id,Email\nn,a@x\n', '--allow new-fields', /"Email", but the index "email" reads/, '--allow mismatches'],
+  ['id,mail\nn,a@x\n', '', /lacks "email", which the index "email" needs/, '--allow new-fields'],
+  ['{"id":"n","to":{"City":"Oslo"}}\n', '', /"to.City", but the index "city"/, '--allow mismatches'],
+  ['id,to.city\nn,Oslo\n', '--allow new-fields', /top-level field with dots.* --merge/, '--allow mismatches'],
+  ['id,age\nn,12\n', '--column-type age=text', /has text, but .* numbers.* age=number/, '--allow mismatches'],
+  ['{"id":"n","tags":["x",1]}\n', '', /index "tag" reads, the file has numbers/, '--allow mismatches'],
+  ['{"id":7}\n', '', /as keys, the file has numbers/, '--allow mismatches'],
+  ['id,age\nA,1\n', '', /"A" differs only in case from the stored key "a"/, '--allow mismatches'],
+  ['id,age\nn,1\nm,old\n', '', /line 3 .* is not a number/, '--skip-bad'],
+  ['id,age\na,1\nTotal,1\n', '--merge', /line 3 .* no stored row has the key "Total"/, '--allow new-rows'],
+  ['id,aeg\na,1\n', '--merge', /no stored row has the field "aeg"/, '--allow new-fields'],
+  ['{"id":"a","to.zap":1}\n', '--update-only', /Did you mean "to.zip"/, '--allow new-fields'],
+  ['id,age\na,\n', '--merge', /blank the stored value of "age".* --omit-empty/, '--allow blanks'],
+  ['{"id":"a","to":{"zip":null}}\n', '--merge', /blank the stored value of "to.zip"/, '--allow blanks'],
+])('refuses %j with "%s", as its dry run predicts', async (text, flags, reason, remedy) => {
+  const { run, rows } = await shop();
+  const refused = await run(text, flags);
+  expect(refused).toMatchObject(refusal(reason));
+  expect(refused.stderr).toContain(remedy);
+  expect(await run(text, `${flags} --dry-run`)).toEqual(refused);
+  expect(await rows()).toEqual([ADA]);
+  expect(await run(text, `${flags} ${remedy}`)).toMatchObject({ status: 0 });
+  expect(await rows()).not.toEqual([ADA]);
+});
+
+it('gives a column the type of the stored rows', async () => {
+  const { run, rows } = await shop();
+  const text = 'id,email,age,tags,at\nn,007,12,"[""z""]",2026-01-31\n';
+  expect(await run(text, '--quiet')).toMatchObject({ status: 0, stderr: '' });
+  expect((await rows())[1]).toEqual({ id: 'n', email: '007', age: 12, tags: ['z'], at: new Date('2026-01-31') });
+});
+
+it('finds a rare field and a rare type beyond the first rows of the collection', async () => {
+  const stored = Array.from({ length: 1100 }, (_, i): Row => ({ id: `u${1000 + i}`, n: i }));
+  const last = { id: 'z', n: 'text', rare: 1 };
+  const { run, rows } = await shop([...stored, last]);
+  expect(await run('id,n\nu1000,5\nz,5\n', '--merge')).toMatchObject(refusal(/line 3 .* --column-type n=text/));
+  expect(await run('id,rare,n\nu1000,5,5\n', '--merge')).toMatchObject(refusal(/have numbers and text/));
+  expect(await run('id,rare\nu1000,5\n', '--merge')).toMatchObject({ status: 0 });
+  expect(await rows()).toEqual([{ id: 'u1000', n: 0, rare: 5 }, ...stored.slice(1), last]);
+});
+
+it('checks the last line of a long file before it writes the first', async () => {
+  const { run, rows } = await shop();
+  const lines = Array.from({ length: 1100 }, (_, i) => `n${i},${String(i).padEnd(1000, 'x')}\n`);
+  expect(await run(`id,email\n${lines.join('')}a,a@x\n`)).toMatchObject(refusal(/line 1102 .* Nothing was written/));
+  expect(await rows()).toEqual([ADA]);
+});
+
+it('merges deeply, and reads a position as an element where the stored rows have a list', async () => {
+  const { run, rows } = await shop();
+  const text = 'id,tags.1,tags.0,tags.2,to.zip\na,q,p,r,2\nn,,s,,3\n';
+  expect(await run(text, '--merge --allow new-rows')).toMatchObject({ status: 0 });
+  expect(await rows()).toEqual([
+    { ...ADA, tags: ['p', 'q', 'r'], to: { city: 'Rome', zip: 2 } },
+    { id: 'n', tags: ['s'], to: { zip: 3 } },
+  ]);
+  expect(await run('id,tags.2\nn,t\n', '--merge')).toMatchObject(refusal(/gap at position 1/));
+  expect(await run('{"id":"a","to":{"zip":4}}', '--merge --no-deep')).toMatchObject({ status: 0 });
+  expect((await rows())[0]?.['to']).toEqual({ zip: 4 });
+});
+
+it('stops a pipe before the refused line, and resumes there with the earlier keys in mind', async () => {
+  const { run, rows } = await shop();
+  const text = '{"id":"m","age":1}\n{"id":"a","age":2}\n{"id":"m","age":3}\n{"id":"n","age":4}';
+  const ages = async (): Promise<unknown[]> => (await rows()).map(({ age }) => age);
+  expect(await run(text, '', true)).toMatchObject(refusal(/line 2 .* would erase .* resumes there/));
+  expect(await ages()).toEqual([40, 1]);
+  expect(await run(text, '--replace', true)).toMatchObject(refusal(/resuming after line 1 .* line 3 .* earlier line/));
+  expect(await ages()).toEqual([2, 1]);
+  expect(await run(text, '--replace --allow repeated-keys,blanks', true)).toMatchObject({ status: 0 });
+  expect(await ages()).toEqual([2, 3, 4]);
+});
+
+it('replaces whole rows from an export without encodings, but takes no key twice', async () => {
+  const { plain, program } = await shop();
+  await program((db) => db.put('k', '{"a":1,"b":2}'));
+  const line = '{"key":"k","value":"{\\"a\\":3}"}\n';
+  expect(await plain('key,a\nk,3\n', '--format csv')).toMatchObject(refusal(/erase the stored field "b"/));
+  expect(await plain(line + line, '')).toMatchObject(refusal(/line 2 .* earlier line has the key k/));
+  expect(await plain(line, '')).toMatchObject({ status: 0 });
+  expect(await program(async (db) => String(await db.get('k', { valueEncoding: 'utf8' })))).toBe('{"a":3}');
+});
