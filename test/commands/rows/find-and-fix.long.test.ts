@@ -161,7 +161,7 @@ describe.each(SHAPES)('on %s', (shape) => {
     for (const [line, reason] of [
       ['text {"a":1}', 'the stored value is not a JSON object'],
       ['linked {"a":1} --value-encoding msgpack', 'other fields of the stored value would change'],
-      ['json {"price.net":1}', 'would be a new top-level field'],
+      ['json {"price.net":1}', 'which is not an object'],
       ['json {"a":1} --column-family lock', 'only to the default column family'],
     ] as const) {
       expect(await run(Put, `${line} --merge`)).toMatchObject({

@@ -249,12 +249,12 @@ describe('import and export', () => {
     writeFileSync(path('changed.jsonl'), `${lineOf(1)}oops\n`);
     const args = ['import', path('changed.jsonl'), '--workdir', path('changed'), '--quiet'];
     expect(nokv(args).status).toBe(2);
-    writeFileSync(path('changed.jsonl'), lineOf(2).repeat(2));
+    writeFileSync(path('changed.jsonl'), lineOf(2) + lineOf(3));
     const refused = nokv(args);
     expect(refused.status).toBe(9);
     expect(refused.stderr).toContain('--restart');
     expect(nokv([...args, '--restart']).status).toBe(0);
-    expect(nokv(['export', '--workdir', path('changed')]).stdout).toBe(lineOf(1) + lineOf(2));
+    expect(nokv(['export', '--workdir', path('changed')]).stdout).toBe(lineOf(1) + lineOf(2) + lineOf(3));
   });
 });
 
