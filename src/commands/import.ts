@@ -211,7 +211,7 @@ export default class Import extends BaseCommand<typeof Import> {
     const input = await openImportInput(source, flags, codec, format, (text) => this.caution(text));
     const { name, reread } = source;
     const reopen = reread && (() => openImportInput({ name, chunks: reread() }, flags, codec, format, () => {}));
-    return { name, input, reopen, isExport, signal: this.signal };
+    return { name, input, reopen, isExport, signal: this.signal, nowMs: () => Date.now() };
   }
 
   async #import(store: RowStore, source: Source, checked: CheckedSource, flags: ImportFlags): Promise<ImportResult> {
@@ -236,7 +236,7 @@ export default class Import extends BaseCommand<typeof Import> {
         isSkippingBad: flags['skip-bad'],
         isHoldingHeads: true,
         defined: this.#defined,
-        nowMs: () => Date.now(),
+        nowMs: checked.nowMs,
         signal: this.signal,
         checkBatch: async (operations) => {
           mustDecode?.(operations);

@@ -91,7 +91,9 @@ export default class Put extends BaseCommand<typeof Put> {
     // Bad input is reported before a database is created.
     const plain = await this.#row(flags);
     const ttlMs = flags.ttl === undefined ? undefined : checkedTtl(flags.ttl);
-    if (flags.deep === true && !flags.merge) {
+    // The flag is undefined unless it is given in one of its two forms.
+    const deep = flags.deep as boolean | undefined;
+    if (deep === true && !flags.merge) {
       throw new NokvError('NOKV_INVALID', 'Cannot use --deep: it applies only to a merge', {
         hint: 'Give --merge too',
       });
@@ -118,7 +120,7 @@ export default class Put extends BaseCommand<typeof Put> {
           key: storedKey,
           value,
           ttlMs,
-          isDeep: flags.deep !== false,
+          isDeep: deep !== false,
         });
         for (const note of merged.notes) this.note(note);
         return { key, bytes: merged.value.length };

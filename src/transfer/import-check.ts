@@ -19,7 +19,7 @@ export interface CheckedRow {
   readonly value: ParsedRow['value'];
 }
 
-/** `problem` is a clause, and `fix` has the sentences that name the flags. Neither quotes a value, which may be secret. */
+/** `problem` is a clause, and `fix` names the flags. Neither quotes a value, because a value may be a secret. */
 export interface Objection {
   readonly problem: string;
   readonly fix: string;
@@ -66,8 +66,8 @@ export class ImportCheck {
     this.#parsed[reader.line - this.#firstLine] ?? this.#options.parse(reader);
 
   /**
-   * Yields the UTF-8 text up to the first refused line. An earlier run has imported the first `linesDone` lines, so only
-   * their keys count. @throws NokvError NOKV_INVALID; the errors of `judge`
+   * Yields the UTF-8 text up to the first refused line. An earlier run has imported the first `linesDone` lines, so
+   * only their keys count. @throws NokvError NOKV_INVALID; the errors of `judge`
    */
   async *passed(text: AsyncIterable<Uint8Array>, linesDone: number): AsyncGenerator<Uint8Array, void, void> {
     const reader = new LineReader(0, 0, 0);

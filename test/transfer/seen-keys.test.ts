@@ -13,7 +13,10 @@ it('finds each repeated key, and no other, after the table has grown', () => {
 
 it('vouches only for ascending keys once it is full', () => {
   const seen = new SeenKeys(2);
-  expect([...'bacdadce'].map((key) => seen.add(Buffer.from(key))).join(' ')).toBe(
-    'new new new new repeated unknown unknown new',
-  );
+  expect(
+    'b a c d a d c e'
+      .split(' ')
+      .map((key) => seen.add(Buffer.from(key)))
+      .join(' '),
+  ).toBe('new new new new repeated unknown unknown new');
 });

@@ -19,6 +19,7 @@ export interface CheckedSource {
   /** True if the source matches the checksum of an export. */
   readonly isExport: boolean;
   readonly signal: AbortSignal;
+  readonly nowMs: () => number;
 }
 
 export interface ImportChecks {
@@ -62,7 +63,7 @@ export async function openImportChecks(
       refusesBadLines: isAhead && table !== undefined && flags['skip-bad'] !== true,
       isAhead: isAhead || flags['dry-run'] === true,
       showKey: (key) => shownKey(codec, key),
-      nowMs: () => Date.now(),
+      nowMs: source.nowMs,
     });
   };
   const check = checkOf(input, false);

@@ -18,7 +18,7 @@ import type { RowStore } from '../rows/row-store.js';
 import type { SeenKeys } from '../seen-keys.js';
 import type { RowCodec, ViewFlags } from './app-view.js';
 import { typeAdvice } from './column-types.js';
-import { droppedPaths, isBlank, isPath, isPosition } from './field-paths.js';
+import { droppedPaths, isBlank, isPath } from './field-paths.js';
 import { shownKey } from './import-input.js';
 import { isPlainObject } from './row-fields.js';
 import type { FieldChange, RowMerger } from './row-merger.js';
@@ -28,6 +28,7 @@ import { formatTaggedJson } from './tagged-json.js';
 /** The most keys that one read looks up, and the size of values at which the reads stop growing. */
 const READ_KEYS_MAX = 512;
 const READ_BYTES = 4 * 1024 * 1024;
+const FOLDED_NAMES_MAX = 1000;
 const UNSURE = 'unsure';
 const OR_MISMATCHES = 'or give --allow mismatches to store the rows as they are';
 
@@ -58,6 +59,8 @@ export class RowCheck {
   readonly #shape: StoredShape;
   readonly #rules: RowRules;
   readonly #indexed: readonly { readonly index: IndexInfo; readonly field: string; readonly path: string[] }[];
+  /** The rows of a file repeat their names, so the latest results of `#folded` are kept. */
+  readonly #foldedNames = new Map<string, string>();
   #isHeaderChecked = false;
 
   /** `shape` has read its first rows. */
@@ -109,6 +112,24 @@ export class RowCheck {
     return this.#rules.allowed.includes(allowance);
   }
 
+  /** True if the names differ at most in case and separators, as "Created At" and createdAt do. */
+  #isSpelling(given: string, wanted: string | undefined): boolean {
+    return given === wanted || (wanted !== undefined && this.#folded(given) === this.#folded(wanted));
+  }
+
+  #folded(name: string): string {
+    const known = this.#foldedNames;
+    let folded = known.get(name);
+    if (folded !== undefined) return folded;
+    folded = name
+      .normalize()
+      .toLowerCase()
+      .replaceAll(/(?<!^)[\s_-]/g, '');
+    if (known.size >= FOLDED_NAMES_MAX) known.clear();
+    known.set(name, folded);
+    return folded;
+  }
+
   /** Returns the verdict that follows if no stored row has what the shape lacks so far. */
   #ifAbsent(verdict: () => Objection | undefined): Verdict {
     return this.#shape.isComplete ? verdict() : UNSURE;
@@ -146,7 +167,8 @@ export class RowCheck {
     if (first === undefined || this.#allows('new-fields')) return undefined;
     if (merger !== undefined) return this.#ifAbsent(() => this.#unknownField(pathOf(first)));
     // The new column may be meant for an indexed field, under a name that no rule of spelling recognizes.
-    const isGiven = (top = ''): boolean => header.some((name) => folded(name.split('.')[0] ?? '') === folded(top));
+    const isGiven = (top = ''): boolean =>
+      header.some((name) => this.#folded(name.split('.')[0] ?? '') === this.#folded(top));
     const missed = this.#indexed.find(({ path }) => !isGiven(path[0]));
     if (missed === undefined || !hasRows || this.#allows('mismatches')) return undefined;
     return this.#ifAbsent(() => ({
@@ -226,7 +248,7 @@ export class RowCheck {
     const { value: shape } = this.#shape;
     if (!this.#rules.isDeep && isPath(column) && shape.at(path) === undefined) {
       const nested = shape.pathOf(column);
-      const isIndexed = this.#indexed.some(({ field }) => folded(field) === folded(column));
+      const isIndexed = this.#indexed.some(({ field }) => this.#folded(field) === this.#folded(column));
       if (!isIndexed && !this.#shape.isComplete) return UNSURE;
       if (isIndexed || shape.at(nested) !== undefined) {
         return {
@@ -251,7 +273,7 @@ export class RowCheck {
     const column = this.#rules.header.length > 0 ? change.column : undefined;
     for (const { index, field, path } of this.#indexed) {
       const start = path.slice(0, change.path.length);
-      if (!change.path.every((part, i) => isSpelling(part, start[i]))) continue;
+      if (!change.path.every((part, i) => this.#isSpelling(part, start[i]))) continue;
       const misspelt = (given: readonly string[]): Objection => ({
         problem: `it has ${shown(given.join('.'))}, but the index "${index.name}" reads ${shown(field)}`,
         fix: `Correct the name, ${OR_MISMATCHES}`,
@@ -276,7 +298,9 @@ export class RowCheck {
         if (verdict !== undefined) return verdict;
         const part = path[depth];
         if (part === undefined || typeof value !== 'object' || value === null) break;
-        const other = Object.hasOwn(value, part) ? undefined : Object.keys(value).find((one) => isSpelling(one, part));
+        const other = Object.hasOwn(value, part)
+          ? undefined
+          : Object.keys(value).find((one) => this.#isSpelling(one, part));
         if (other !== undefined) return misspelt([...here, other]);
         value = valueAt(value, [part]);
       }
@@ -382,24 +406,3 @@ function valueAt(value: unknown, path: readonly string[]): unknown {
 
 const isSamePath = (a: readonly string[], b: readonly string[]): boolean =>
   a.length === b.length && a.every((part, i) => part === b[i]);
-
-/** True if the names differ at most in case and separators, as "Created At" and createdAt do. */
-function isSpelling(given: string, wanted: string | undefined): boolean {
-  return given === wanted || (wanted !== undefined && !isPosition(wanted) && folded(given) === folded(wanted));
-}
-
-/** The rows of a file repeat their names, so the latest ones are kept. */
-const FOLDED = new Map<string, string>();
-const FOLDED_MAX = 1000;
-
-function folded(name: string): string {
-  let result = FOLDED.get(name);
-  if (result !== undefined) return result;
-  result = name
-    .normalize()
-    .toLowerCase()
-    .replaceAll(/(?<!^)[\s_-]/g, '');
-  if (FOLDED.size >= FOLDED_MAX) FOLDED.clear();
-  FOLDED.set(name, result);
-  return result;
-}

@@ -22,6 +22,7 @@ import { markForRebuild } from '../../../src/indexes/tools/tools.js';
 import { plainCheckOf, withDefinition } from '../../../src/transfer/app-data/definitions.js';
 import { ImportWriter } from '../../../src/transfer/app-data/import-writer.js';
 import { RowCheck } from '../../../src/transfer/app-data/row-check.js';
+import { ImportPositionStore } from '../../../src/transfer/import-position.js';
 import { DbRows } from '../../../src/transfer/rows/db-rows.js';
 import { openShellStore, type ShellPlace } from '../../../src/transfer/rows/shell-store.js';
 import {
@@ -280,7 +281,11 @@ it('an import with --skip-bad names the duplicates, and does not miss them when 
   const file = join(home, 'users.csv');
   const csv = 'id,email\na,a@x\nb,a@x\nc,0@x\nd,d@x\n';
   const line = `${file} --key-column id --skip-bad`;
-  writeFileSync(file, `${csv}"e`);
+  writeFileSync(file, csv);
+  // The run fails after its rows are written, so it keeps its checkpoint.
+  vi.spyOn(ImportPositionStore.prototype, 'clear').mockImplementationOnce(() => {
+    throw new NokvError('NOKV_INVALID', 'stopped');
+  });
   const first = await run(Import, line);
   expectFailure(first, 2, 'left out line 3: cannot add key b to the unique index "email"');
   writeFileSync(file, `${csv}e,e@x\n`);

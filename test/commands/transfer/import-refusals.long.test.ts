@@ -28,14 +28,17 @@ async function shop(stored: readonly Row[] = [ADA]) {
     writeFileSync(file, text);
     // Small chunks make a refused line begin in an earlier chunk than the one that ends it.
     const chunks = (text.match(/[^]{1,7}/g) ?? []).map((part) => Buffer.from(part));
-    if (isPipe) vi.spyOn(process, 'stdin', 'get').mockReturnValue(Readable.from(chunks) as typeof process.stdin);
+    if (isPipe) vi.spyOn(process as { stdin: Readable }, 'stdin', 'get').mockReturnValue(Readable.from(chunks));
     const answer = await runInProcess(Import, [isPipe ? '-' : file, ...flags.split(' ').filter(Boolean), ...target]);
     return { ...answer, stderr: answer.stderr.replace(/\s+/g, ' ') };
   };
   const run = (text: string, flags = '', isPipe = false) =>
     plain(text, `--collection users --key-column id ${flags}`, isPipe);
   const rows = (): Promise<Row[]> =>
-    program(async (db) => [...(await db.define<string, Row>('users', ENCODINGS)).scan()].map(({ value }) => value));
+    program(async (db) => {
+      const users = await db.define<string, Row>('users', ENCODINGS);
+      return (await users.scan().take(2000)).map(({ value }) => value);
+    });
   return { run, plain, rows, program };
 }
 
@@ -114,7 +117,7 @@ it('stops a pipe before the refused line, and resumes there with the earlier key
   const ages = async (): Promise<unknown[]> => (await rows()).map(({ age }) => age);
   expect(await run(text, '', true)).toMatchObject(refusal(/line 2 .* would erase .* resumes there/));
   expect(await ages()).toEqual([40, 1]);
-  expect(await run(text, '--replace', true)).toMatchObject(refusal(/resuming after line 1 .* line 3 .* earlier line/));
+  expect(await run(text, '--replace', true)).toMatchObject(refusal(/resuming after line 1, .* line 3 .* earlier line/));
   expect(await ages()).toEqual([2, 1]);
   expect(await run(text, '--replace --allow repeated-keys,blanks', true)).toMatchObject({ status: 0 });
   expect(await ages()).toEqual([2, 3, 4]);
