@@ -41,7 +41,7 @@ describe('a node that is unknown to the cluster', () => {
     const address = `127.0.0.1:${await freePort()}`;
     await serve(address, '--join');
     const waiting = await nokv('regions', '--cluster', address);
-    expect(waiting.stdout).toMatch(/Store 4 at \S+ waits for its first replica/);
+    expect(waiting.stdout).toMatch(/Waits to be added/);
     await fourth.end('SIGKILL');
     await serve(address);
     const place = ['--cluster', cluster, '--store', '4'];
