@@ -88,8 +88,8 @@ const PERCENTILES: readonly TableCell<KindRow>[] = [
 ];
 
 /**
- * The first table of the text report. With the longest engine name it still fits in a line. The rate is that of the whole
- * workload.
+ * The first table of the text report. With the longest engine name it still fits in a line. The rate is that of the
+ * whole workload.
  */
 const RATES_TABLE: readonly TableCell<KindRow>[] = [
   ...KIND_NAMES,

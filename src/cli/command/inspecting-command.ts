@@ -3,7 +3,8 @@
  * inspection. A command with findings still prints its result, and then exits with status 6 for a corrupt or missing
  * file, or with status 10 if the only problem is a newer format.
  *
- * A report has one text. A terminal adds only color, wrapping, escapes and progress, so that a pipe gets the same facts.
+ * A report has one text. A terminal adds only color, wrapping, escapes and progress, so that a pipe gets the same
+ * facts.
  */
 
 import type { Command } from '@oclif/core/command';
@@ -28,8 +29,9 @@ export abstract class InspectingCommand<T extends typeof Command> extends BaseCo
   ): Promise<void> {
     if (!this.jsonEnabled() && findings.length > 0) {
       if (!lacksManifest(findings)) await this.output.line('');
-      for (const line of findingLines(findings, keyFormat, process.stdout.isTTY))
+      for (const line of findingLines(findings, keyFormat, process.stdout.isTTY)) {
         await this.paragraph(line, FINDING_INDENT);
+      }
     }
     await this.output.flush();
     const advice = await this.#adviceOn(findings);

@@ -1,7 +1,7 @@
 /**
  * Runs every command of the manifest on a real pseudo-terminal. A command is either instant on large data, or has work
- * that lasts, during which it must show progress, obey Ctrl-C, and leave the terminal alone. A report must have the same
- * text in a pipe. cases.ts says how each command runs.
+ * that lasts, during which it must show progress, obey Ctrl-C, and leave the terminal alone. A report must have the
+ * same text in a pipe. cases.ts says how each command runs.
  */
 
 import { once } from 'node:events';

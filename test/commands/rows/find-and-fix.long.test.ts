@@ -54,10 +54,8 @@ async function shop(shape: Shape) {
     await orders.batch(Array.from({ length: ROWS }, (_, key) => ({ type: 'put', key, value: orderOf(key) })));
     await orders.put(1, orderOf(1), { expiresAt: EXPIRES_AT });
   });
-  const run = (command: Runnable, line: string, isTerminal = false): Promise<Answer> =>
-    runInProcess(command, [...argvOf(line), ...target], isTerminal);
-  const inOrders = (command: Runnable, line: string, isTerminal = false): Promise<Answer> =>
-    run(command, `${line} --collection orders`, isTerminal);
+  const run = (command: Runnable, line: string): Promise<Answer> => runInProcess(command, [...argvOf(line), ...target]);
+  const inOrders = (command: Runnable, line: string): Promise<Answer> => run(command, `${line} --collection orders`);
   return { run, inOrders, withOrders, program, target };
 }
 
@@ -81,7 +79,7 @@ describe.each(SHAPES)('on %s', (shape) => {
       (await inOrders(Scan, '--from 1 --limit 1')).stdout,
     );
     expect((await inOrders(IndexGet, 'city Paris --where cents<0')).status).toBe(3);
-    expect((await inOrders(Scan, '--where rfe=1', true)).stderr).toContain('no row matches');
+    expect((await inOrders(Scan, '--where rfe=1')).stderr).toContain('no row matches');
     for (const [command, line] of [
       [Scan, '--where ref=1'],
       [Count, '--where cents<-5000 --where ref!=1'],
@@ -121,7 +119,7 @@ describe.each(SHAPES)('on %s', (shape) => {
   it('put --merge keeps the other fields and the expiry, and maintains the indexes', async () => {
     const { inOrders, withOrders } = await shop(shape);
     const entryOf = (key: number) => withOrders(async (orders) => orders.getEntry(key));
-    expect(await inOrders(Put, '1 {"ref":"new","extra":1} --merge', true)).toEqual({
+    expect(await inOrders(Put, '1 {"ref":"new","extra":1} --merge')).toEqual({
       status: 0,
       stdout: '',
       stderr: '',
@@ -193,14 +191,14 @@ describe.each(SHAPES)('on %s', (shape) => {
 
   it('put names a new collection and dropped fields', async () => {
     const { run, inOrders } = await shop(shape);
-    expect((await run(Put, 'a 1 --collection odrers --value-encoding json', true)).stderr).toBe(
+    expect((await run(Put, 'a 1 --collection odrers --value-encoding json')).stderr).toBe(
       'created the collection odrers\n',
     );
-    expect((await run(Put, 'b 1 --collection odrers', true)).stderr).toBe('');
+    expect((await run(Put, 'b 1 --collection odrers')).stderr).toBe('');
     expect((await run(Put, 'a 1 --collection other --value-encoding json --quiet')).stderr).toBe('');
     const row = '{"cents":1,"at":1,"roles":1,"count":1}';
-    expect((await inOrders(Put, `2 ${row}`, true)).stderr).toMatch(/^dropped the fields "ref", "city"; --merge/);
-    expect((await inOrders(Put, `2 ${row}`, true)).stderr).toBe('');
+    expect((await inOrders(Put, `2 ${row}`)).stderr).toMatch(/^dropped the fields "ref", "city"; --merge/);
+    expect((await inOrders(Put, `2 ${row}`)).stderr).toBe('');
     expect((await inOrders(Put, `3 ${row}`)).stderr).toMatch(/^dropped the fields/);
   });
 
