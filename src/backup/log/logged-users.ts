@@ -1,6 +1,6 @@
 /**
- * The users of a workdir or a cluster in the change log. There they are one row of the system family, and each change carries the whole
- * row.
+ * The users of a workdir or a cluster in the change log. There they are one row of the system family, and each change
+ * carries the whole row.
  *
  * A chunk stores these changes in its header, and only their transaction entries in its body. Releases up to 0.9.0
  * apply every change of a body to any destination, and must never replace the users that a cluster has.

@@ -60,12 +60,11 @@ export default class RecoverApply extends InspectingCommand<typeof RecoverApply>
       waitMs: flags.wait,
       onProgress: (text: string) => this.note(text),
       onMarked: markReporter((text) => this.caution(text)),
-      onUnmarked: (cause: NokvError) => {
-        const message = `Indexes in the rebuilt ranges may be wrong, and could not be marked (${cause.message})`;
-        const hint =
-          'If you use defined collections, run this command again, or "nokv index rebuild --collection NAME" for each of them';
-        this.failWith(new NokvError(cause.code, message, { hint, cause }));
-      },
+      onUnmarked: ({ message }: NokvError) =>
+        this.caution(
+          `indexes in the rebuilt ranges may be wrong, and could not be marked (${message}). ` +
+            'If you use defined collections, run this command again, or "nokv index rebuild --collection NAME" for each of them',
+        ),
     };
     const report = await this.keepAlive(recoverAndMarkAt(flags, plan, options));
     await this.#show(report, plan.ranges.length > 0);

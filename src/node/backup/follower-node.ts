@@ -38,7 +38,10 @@ export interface FollowerNode {
 const HEALTHY_LAG_MS = 60_000;
 const NOT_FOUND: SiteAnswer = { status: 404, headers: {}, body: 'not found\n' };
 
-/** @throws (rejects) the errors of `openClusterTarget` and `followCluster`; IoError if the address of the metrics is in use */
+/**
+ * @throws (rejects) the errors of `openClusterTarget` and `followCluster`; IoError if the address of the metrics is in
+ * use
+ */
 export async function startFollowerNode(options: FollowerNodeOptions): Promise<FollowerNode> {
   const { cluster, maxLagMs, fullBackupEveryMs, bytesPerSecond, signal } = options;
   const [addresses, credentials] = [seedAddressesOf(cluster), credentialsOf(cluster)];

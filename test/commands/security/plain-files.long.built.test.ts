@@ -109,12 +109,12 @@ it('an encrypted cluster gives a new target no key of a node, and its doctor nam
   outputOf(run(`backup create ${cluster} --to lifted`));
 });
 
-it('a restore into plain stores also warns about the encrypted backup of a plain database', async () => {
+it('a restore into plain stores also refuses the encrypted backup of a plain database', async () => {
   const cluster = await startCluster('second', '');
   outputOf(run('put k v --create --workdir shop'));
   outputOf(run('backup create --workdir shop --to of-shop --backup-key-file data.key'));
-  const warned = run(`backup restore --from of-shop ${cluster} --backup-key-file data.key`);
-  expect([warned.status, warned.stderr]).toEqual([0, expect.stringContaining('warning: the backup is encrypted')]);
+  const refused = run(`backup restore --from of-shop ${cluster} --backup-key-file data.key`);
+  expect([refused.status, refused.stderr]).toEqual([2, expect.stringContaining('encrypted backup into plain files')]);
 });
 
 it('key show reports a missing place without advice about backups', () => {
