@@ -499,12 +499,12 @@ describe('a repeated restore', () => {
     await expect(repeat()).rejects.toMatchObject(gone(length, 18));
   });
 
-  it('names what the target has gained since "latest" was interrupted', async () => {
+  it('keeps its state if the target has gained a later one since "latest" was interrupted', async () => {
     const { world, operator, store } = await setUp();
     await world.settled(writeLog(operator.env, store, sampleRows(100, 0), [[put('a', '1')]]));
     await operator.killAt(0.5, { at: 'latest' });
     await world.settled(writeBackup(operator.env, await operator.store(), [], { leadMs: 3_600_000 }));
-    expect((await operator.restore({ at: 'latest' })).warning).toContain('newer: backup 2');
+    expect(await operator.restore()).toMatchObject({ id: 1, atMs: expect.any(Number) as number });
   });
 
   it('does not fail for the elements of a Redis collection that a gateway has swept', async () => {

@@ -272,7 +272,8 @@ describe('db.followBackup', () => {
     env.clock.jumpWall(-3_600_000);
     await db.put('c', '3');
     await env.clock.run(1000);
-    expect((await restored(env, await checkpoint())).state).toEqual(stateOf(db));
+    await expect(restored(env, await checkpoint())).rejects.toThrow('several change logs');
+    expect((await restored(env, 'latest')).state).toEqual(stateOf(db));
     expect(follower.stats().gaps).toBe(2);
     expect(env.log.of(GAP).map(({ fields }) => fields['message'])).toEqual([
       expect.stringContaining('changeHistoryBytes'),

@@ -50,6 +50,8 @@ export async function restoreOrChoose(
   return restore().catch(async (error: unknown) => {
     const choices = error instanceof NokvError ? error.details['choices'] : undefined;
     if (typeof choices !== 'string' || !mayHaveForked || losses === 0) throw error;
+    // The choice between a database and the cluster that it was migrated to would give up the later one.
+    if (String(error).includes('of cluster')) throw error;
     await chooseRequested(env, await openTarget(env, TARGET), { choose: Number.parseInt(choices, 10) });
     return restore();
   });
