@@ -54,10 +54,11 @@ async function startStore(servers, workdir, ...flags) {
 }
 
 /** `load` resolves to its rate and its number of requests. */
-async function measure({ port }, load) {
-  const before = await cpuSecondsWhenIdle(port);
+async function measure({ port, defaultLogin }, load) {
+  const login = defaultLogin && [...defaultLogin, '--no-auth-warning'];
+  const before = await cpuSecondsWhenIdle(port, undefined, login);
   const { rate, count } = await load();
-  return { rate, cpu: (1e6 * ((await cpuSecondsWhenIdle(port)) - before)) / count };
+  return { rate, cpu: (1e6 * ((await cpuSecondsWhenIdle(port, undefined, login)) - before)) / count };
 }
 
 /**
@@ -68,7 +69,7 @@ function redisLoad(gateway, seconds, pipeline, ...command) {
   let count = FIRST_REQUESTS * pipeline;
   return (isChecked, isWarmUp) =>
     measure(gateway, async () => {
-      const login = isChecked ? ['--user', USER, '-a', PASSWORD] : [];
+      const login = isChecked ? ['--user', USER, '-a', PASSWORD] : (gateway.defaultLogin ?? []);
       const args = [
         '-p',
         gateway.port,
@@ -109,7 +110,9 @@ async function startLoads(home, servers, seconds) {
   await addUser(home, '-w', workdir);
   const gateway = (servers.gateway = await startNokv('--workdir', workdir, ...GATEWAY_FLAGS));
   const open = await startStore(servers, join(home, 'open'));
-  const secured = await startStore(servers, join(home, 'secured'), '--secret', SECRET);
+  // On a store with a secret, the default user needs a password.
+  const store = await startStore(servers, join(home, 'secured'), '--secret', SECRET, '--requirepass', PASSWORD);
+  const secured = { ...store, defaultLogin: ['-a', PASSWORD] };
   await addUser(home, '--cluster', secured.address, '--secret', SECRET);
   return {
     set: ['Redis SET, -P 16', redisLoad(gateway, seconds, 16, 'SET', KEY, VALUE)],

@@ -37,9 +37,9 @@ function cpuSecondsOfProcess(pid) {
  * Waits for the server's background work, so that it cannot slow down the other server's run. Returns the CPU time so
  * far, which is that of the process `pid` if it is given.
  */
-export async function cpuSecondsWhenIdle(port, pid) {
+export async function cpuSecondsWhenIdle(port, pid, login = []) {
   for (let before = -Infinity; ; await pause(POLL_MS)) {
-    const info = await outputOf('redis-cli', ['-p', port, 'info', 'cpu', 'persistence']);
+    const info = await outputOf('redis-cli', ['-p', port, ...login, 'info', 'cpu', 'persistence']);
     const seconds = pid === undefined ? cpuSecondsOf(info) : cpuSecondsOfProcess(pid);
     const isQuiet = seconds - before < (IDLE_SHARE * POLL_MS) / 1000;
     if (isQuiet && !info.includes('aof_rewrite_in_progress:1')) return seconds;
