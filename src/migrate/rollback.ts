@@ -51,8 +51,8 @@ export interface RollbackOptions {
   /** Starts the store, waits until it has applied its Raft log, calls `then`, and stops the store. */
   withLogApplied(found: Mode, then: (db: ClusterDb) => Promise<void>): Promise<void>;
   /**
-   * Called if the cluster time was realigned: the stored expiry times are ahead of the clock by `offsetMs`. Without this
-   * function, the rollback of such a store is refused.
+   * Called if the cluster time was realigned: the stored expiry times are ahead of the clock by `offsetMs`. Without
+   * this function, the rollback of such a store is refused.
    */
   readonly onTimeOffset: ((offsetMs: number) => void) | undefined;
 }

@@ -127,9 +127,9 @@ async function readProcFile(path: string): Promise<string> {
 }
 
 /**
- * Resolves to undefined if the system cannot tell the owners. Emulations of Linux and sandboxes may have empty or hidden
- * tables, so this function tries a connection of its own. It rejects after any other failure, because the caller would
- * take undefined as a reason to serve every user.
+ * Resolves to undefined if the system cannot tell the owners. Emulations of Linux and sandboxes may have empty or
+ * hidden tables, so this function tries a connection of its own. It rejects after any other failure, because the caller
+ * would take undefined as a reason to serve every user.
  */
 export async function openSocketOwners(): Promise<SocketOwners | undefined> {
   const [path] = SOCKET_TABLES;

@@ -1,6 +1,6 @@
 /**
- * The rule of `--own-user-only`: a node serves only the processes of the operating system's user that runs it, and those
- * of root. A node without a secret thereby keeps its rows as private as its workdir.
+ * The rule of `--own-user-only`: a node serves only the processes of the operating system's user that runs it, and
+ * those of root. A node without a secret thereby keeps its rows as private as its workdir.
  */
 
 import type { CallerCheck, Env, SocketOwners } from '../../base/env.js';

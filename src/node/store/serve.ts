@@ -155,8 +155,8 @@ function roomOf({ redis }: ServeOptions): number {
 }
 
 /**
- * @throws NokvError NOKV_INVALID if the Redis port needs a certificate that is not given, or if the node has TLS and the
- * operator has not chosen whether that port uses it
+ * @throws NokvError NOKV_INVALID if the Redis port needs a certificate that is not given, or if the node has TLS and
+ * the operator has not chosen whether that port uses it
  */
 function checkRedisTls(redis: ServedRedis | undefined, tls: NodeTls | undefined): void {
   if (redis === undefined || redis.tls === 'none') return;

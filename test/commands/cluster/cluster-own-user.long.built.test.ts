@@ -1,4 +1,4 @@
-/** A migrated database stays private: a real second user tries the ports of its node. Only root can become that user. */
+/** A migrated database stays private: a second user tries the ports of its node. Only root can become that user. */
 
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';

@@ -17,6 +17,7 @@ import { NokvProcess } from '../support/nokv-process.js';
 import { nokv } from '../support/spawn.js';
 
 const SECRET = 'only-the-cluster-knows';
+const REDIS_PASSWORD = 'only-redis-clients-know';
 const WAIT = { timeout: 120_000, interval: 50 };
 
 type Tls = Record<'ca' | 'cert' | 'key', Buffer>;
@@ -27,15 +28,18 @@ const httpsGet = (port: number, path: string, tls: Tls): Promise<string> =>
     get(options, (response) => resolve(text(response))).on('error', reject);
   });
 
-/** Sends one command on a new connection. Resolves to '' if the connection is refused. */
+/** Logs in and sends one command on a new connection. Resolves to '' if the connection is refused. */
 const redis = (port: number, tls: Partial<Tls>, command: string): Promise<string> =>
   new Promise((resolve) => {
     const socket = connectTls({ host: '127.0.0.1', port, ...tls });
     socket.on('error', () => resolve('')).on('close', () => resolve(''));
-    socket.write(`${command}\r\n`);
-    socket.once('data', (data) => {
-      resolve(String(data));
-      socket.destroy();
+    socket.write(`AUTH ${REDIS_PASSWORD}\r\n`);
+    socket.once('data', () => {
+      socket.write(`${command}\r\n`);
+      socket.once('data', (data) => {
+        resolve(String(data));
+        socket.destroy();
+      });
     });
   });
 
@@ -60,6 +64,7 @@ async function certificates(home: string) {
   };
   const variables = (role: string): Record<string, string> => ({
     NOKV_SECRET: SECRET,
+    NOKV_REDIS_PASSWORD: REDIS_PASSWORD,
     NOKV_TLS_CA: path('ca.pem'),
     NOKV_TLS_CERT: path(`${role}.pem`),
     NOKV_TLS_KEY: path(`${role}.key`),

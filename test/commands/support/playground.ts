@@ -15,6 +15,7 @@ export interface PlaygroundNode {
   readonly state: string;
   readonly address: string;
   readonly redis: string | null;
+  readonly metrics: string | null;
   readonly workdir: string;
 }
 
