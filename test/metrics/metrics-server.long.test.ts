@@ -76,7 +76,7 @@ describe('startMetricsServer', () => {
     const response = await fetch(`${server.url}/metrics`);
     expect(response.headers.get('content-type')).toContain('version=0.0.4');
     const text = await response.text();
-    expect(text).toContain('# TYPE nokv_flush_completed counter\nnokv_flush_completed 0\n');
+    expect(text).toContain('\nnokv_flush_duration_seconds_count 0\n');
     expect(text).toContain('\nnokv_lsm_level_tables{level="0"} 0\n');
     expect(text).toContain(`\nnokv_build_info{version="${PACKAGE_VERSION}"} 1\n`);
     expect(text).toMatch(/\nprocess_resident_memory_bytes \d+\n/);
