@@ -93,7 +93,7 @@ it('replays the forms of HSETEX and HGETDEL that Redis 8.8 and Valkey 9.1 log', 
   const ask = askBackend(backend);
   const fields = ['kept', 'fresh', 'reset', 'PXAT', 'saved', 'gone', 'taken'];
   expect(said).toEqual([]);
-  expect(String(await ask('HMGET', 'h', ...fields))).toBe('2.5,1.5,2,FIELDS,1,,');
+  expect(((await ask('HMGET', 'h', ...fields)) as (Buffer | null)[]).join()).toBe('2.5,1.5,2,FIELDS,1,,');
   expect(await ask('HPEXPIRETIME', 'h', 'FIELDS', 7, ...fields)).toEqual([FUTURE, -1, -1, FUTURE + 1, -1, -2, -2]);
 });
 
