@@ -173,7 +173,7 @@ export default class Del extends BaseCommand<typeof Del> {
             if (isFirst && prefix.length > owner.internalBytes) await refuseRawWrites(store, flags, 'delete', [key]);
             const isDefinition = Buffer.compare(key, owner.definitionKey) === 0;
             if (isDefinition) dropped.push(owner);
-            // The prefix of a collection's plain rows names that collection. It is one byte shorter than the internal one.
+            // The prefix of a collection's plain rows names it, and is one byte shorter than the internal prefix.
             const isUnnamed = prefix.length < owner.internalBytes - 1;
             if ((isDefinition || isUnnamed) && !flags['with-collections']) throw coversCollection(owner);
           }
