@@ -1,9 +1,9 @@
 /** Filters the regions for `nokv regions`, and finds the key ranges that no known region covers. Pure. */
 
 import { NokvError } from '../base/errors.js';
+import { gapsBetweenRegions, hasHiddenBound } from '../base/hidden-bounds.js';
 import { containsKey, type UserRange } from '../base/key-range.js';
 import type { RegionProblem } from '../client/admin/replica-health.js';
-import { gapsBetweenRegions, hasHiddenBound } from '../rpc/hidden-bounds.js';
 import type { ReportedRegion } from './region-report.js';
 
 /** The filters. One that is undefined matches all regions. */

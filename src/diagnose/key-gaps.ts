@@ -1,9 +1,9 @@
 /** Finds the key ranges that no region covers. Pure. */
 
+import { gapsBetweenRegions, HIDDEN_BOUND, isHiddenBound } from '../base/hidden-bounds.js';
 import { describeRange } from '../base/key-range.js';
 import { readableKey } from '../base/text/escaped-text.js';
 import type { ObservedRegion } from '../client/admin/cluster-status.js';
-import { gapsBetweenRegions, HIDDEN_BOUND, isHiddenBound } from '../rpc/hidden-bounds.js';
 
 /** Describes the gaps. The regions may overlap if a replica has missed a split. */
 export function gapsOf(regions: readonly ObservedRegion[]): string[] {

@@ -1,6 +1,6 @@
 /** Formats the start or end key of a region for a table cell. */
 
-import { HIDDEN_BOUND, isHiddenBound } from '../../rpc/hidden-bounds.js';
+import { HIDDEN_BOUND, isHiddenBound } from '../../base/hidden-bounds.js';
 import { formatKey, type KeyFormat } from './key-format.js';
 import { shortened } from './table.js';
 

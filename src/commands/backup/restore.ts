@@ -29,8 +29,8 @@ const CORRUPT_HINT =
 export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
   static override summary = 'Restore a backup into a new workdir or an empty cluster.';
   static override description =
-    'The backup of a workdir and that of a cluster each restore into either. Without --at and --id, the command restores the latest state: ' +
-    'the end of the change log, or a later full backup. If another history in the target has changes that this state lacks, it ' +
+    'The backup of a workdir and that of a cluster each restore into either. Without --at and --id, the command restores the latest ' +
+    'state: the end of the change log, or a later full backup. If another history in the target has changes that this state lacks, it ' +
     'refuses, and lists the values of --choose. It never overwrites anything. To go back to ' +
     'a backup, stop the process, move the old workdir aside, and restore into its place. Every file is checked, and a corrupt one ' +
     'stops the restore with status 6. A failed restore leaves nothing in a workdir. A cluster refuses all other clients until the ' +

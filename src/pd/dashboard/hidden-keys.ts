@@ -5,7 +5,7 @@
  * Besides the bounds of regions, the messages of errors are removed, because they may quote a key.
  */
 
-import { HIDDEN_BOUND } from '../../rpc/hidden-bounds.js';
+import { HIDDEN_BOUND } from '../../base/hidden-bounds.js';
 import { MEASURES } from './traffic-history.js';
 import type { AlarmView, ClusterView, FindingView, RegionView, TrafficView } from './view-types.js';
 import { CLUSTER_VIEW, MEMBER_ALARMS_VIEW } from './views.js';

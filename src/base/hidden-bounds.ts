@@ -9,8 +9,8 @@
  * the placeholders for keys sees valid ranges without gaps.
  */
 
-import { groupBy } from '../base/group-by.js';
-import { gapsBetween, type UserRange } from '../base/key-range.js';
+import { groupBy } from './group-by.js';
+import { gapsBetween, type UserRange } from './key-range.js';
 
 export const HIDDEN_BOUND = '(hidden)';
 
