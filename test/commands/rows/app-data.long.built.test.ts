@@ -103,12 +103,12 @@ it('an export goes back in only with its encodings', async () => {
   );
 });
 
-it('JSON Lines are recognized in a file that is named like CSV', async () => {
+it('an export that is named like CSV is read with --format jsonl, and checked if it is empty', async () => {
   writeFileSync(join(home, 'rows.csv'), '# a comment\n{"key":"a","value":"1"}\n');
   writeFileSync(join(home, 'emptied.csv'), '');
   writeFileSync(join(home, 'emptied.csv.checksum'), '{"format":1,"rows":1,"sha256":"00"}');
   const { stdout, stderr } = await run(
-    'nokv import rows.csv --workdir named --skip-bad; nokv import emptied.csv --workdir named',
+    'nokv import rows.csv --format jsonl --workdir named --skip-bad; nokv import emptied.csv --workdir named',
   );
   expect(stdout).toMatch(/^1 row, .* 1 bad line left out\n$/);
   expect(stderr).toContain('it has 0 rows, but the export had 1');

@@ -30,7 +30,7 @@ async function shop(shape: Shape, isDefined: boolean) {
     for (const id of ['b', 'c']) await users.put(id, userOf(id));
   });
   const run = async (lines: readonly string[], flags: string) => {
-    const file = join(home, 'rows.csv');
+    const file = join(home, 'rows');
     writeFileSync(file, `${lines.join('\n')}\n`);
     const all = `--collection users --key-encoding utf8 --value-encoding msgpack --key-column id ${flags}`;
     const answer = await runInProcess(Import, [file, ...all.trim().split(' '), ...target]);
