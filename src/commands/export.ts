@@ -107,7 +107,9 @@ export default class Export extends BaseCommand<typeof Export> {
         'NOKV_INVALID',
         `Cannot export to ${out}: an export is JSON Lines, which a spreadsheet cannot read`,
         {
-          hint: `Give --out ${shellWord(out.replace(CSV_NAME, '.jsonl'))}. docs/guides/import-export.md shows how to convert that file to CSV`,
+          hint:
+            `Give --out ${shellWord(out.replace(CSV_NAME, '.jsonl'))}. ` +
+            'docs/guides/import-export.md shows how to convert that file to CSV',
         },
       );
     }
@@ -118,8 +120,9 @@ export default class Export extends BaseCommand<typeof Export> {
       const view = this.#view;
       const read = (): RowPages =>
         view.isPlain ? this.#completed(exportedPages(source, range), source) : view.scan(source, range);
-      if (!this.flags['skip-missing'])
+      if (!this.flags['skip-missing']) {
         await refuseGaps(source, stored, read, this.flags['key-format'], () => this.checkInterrupt());
+      }
       const omitted = await this.#checkOmissions(source, range);
       if (await this.#isUnknown(source, range)) throw unknownCollection(this.flags.collection);
       if (source.isHeld === false) {
@@ -166,7 +169,7 @@ export default class Export extends BaseCommand<typeof Export> {
   }
 
   /**
-   * Returns the collections that the flags leave out, as fields for --json. A user who gives --limit expects only a part.
+   * Returns the collections that the flags leave out, as fields for --json. With --limit, a part is expected.
    * @throws (rejects) NokvError NOKV_INVALID if the user has not excluded them
    */
   async #checkOmissions(source: ScanSource, range: FlagRange): Promise<object> {

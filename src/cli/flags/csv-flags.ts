@@ -67,7 +67,8 @@ const csvOnlyFlags = inGroup(GROUP, {
   }),
   quotes: boolean({
     description:
-      'quotes enclose cells; --no-quotes makes them ordinary characters (default: they do, but a tab-separated file is refused where a quote may hide rows)',
+      'quotes enclose cells; --no-quotes makes them ordinary characters (default: they do, but a tab-separated file is ' +
+      'refused where a quote may hide rows)',
     env: 'NOKV_CSV_QUOTES',
     allowNo: true,
   }),

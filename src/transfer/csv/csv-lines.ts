@@ -49,8 +49,9 @@ export async function openCsvLines(
   const layout = findLayout(head, options, name);
   if (layout === undefined) return resumed(new Uint8Array(0), bytes);
   const { delimiter, start, line } = layout;
-  if (layout.hasTitle && options.headerLine === undefined)
+  if (layout.hasTitle && options.headerLine === undefined) {
     onWarning(`the header is in line ${line}; the lines above it are skipped`);
+  }
   const batches = readRecords(resumed(head.subarray(start), bytes), layout, line, name);
   const first = [...((await batches.next()).value ?? [])];
   let [names, where, skipped] = [options.columns, '--columns', line - 1];
@@ -113,7 +114,8 @@ function lineOf(record: CsvRecord, columns: Columns): string {
 
 /** Returns the text of the cells, or a clause that says what is wrong with them. */
 function cellsOf({ cells, hasBrokenQuotes }: CsvRecord): readonly string[] | string {
-  if (hasBrokenQuotes)
+  if (hasBrokenQuotes) {
     return `a quoted cell has text outside its quotes, or a quote that is not doubled; ${QUOTES_ADVICE}`;
+  }
   return textOfCells(cells) ?? NOT_UTF8;
 }
