@@ -72,7 +72,7 @@ export async function unrecordedChoice(
   return stored === undefined || replaces(noted, stored) ? noted : undefined;
 }
 
-/** What the target held decides before the clocks do. One restore may first record a whole history, and then leave it. */
+/** What the target held decides before the clocks do. One restore may record a whole history, and then leave it. */
 function replaces(next: Choice, stored: Choice): boolean {
   const order = ['lastBackup', 'lastChain', 'lastChainMs', 'madeMs'] as const;
   const field = order.find((name) => next[name] !== stored[name]);

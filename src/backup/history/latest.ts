@@ -30,7 +30,8 @@ export interface Latest {
 
 /**
  * Returns undefined if the target has no readable backup.
- * @throws (rejects) NokvError NOKV_INVALID if the target has several histories; NOKV_CORRUPTION; the errors of the store
+ * @throws (rejects) NokvError NOKV_INVALID if the target has several histories; NOKV_CORRUPTION; the errors of the
+ * store
  */
 export async function latestOf(inventory: TargetInventory): Promise<Latest | undefined> {
   const { store, signal } = inventory;

@@ -15,7 +15,7 @@ import { DAY_MS, Site, TARGET } from './site-fixture.js';
 
 const NOTE = '/db/changes/origin.json';
 
-/** Returns the rivals of the end of the log as if no choice had been made, by the counter of a chain or a backup's id. */
+/** Returns the rivals of the end of the log without any choice, by the counter of a chain or a backup's id. */
 async function rivalsIn(site: Site): Promise<string[]> {
   const inventory = await readInventory(await openTarget(site.nextProcess(), TARGET), undefined);
   const state = await logEndOf(inventory, undefined);
