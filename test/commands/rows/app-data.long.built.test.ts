@@ -90,7 +90,7 @@ describe.each([
 });
 
 it('an export goes back in only with its encodings', async () => {
-  const { stdout, stderr } = await run(`nokv export --cluster ${address} ${ORDERS} --out orders.jsonl
+  const { stdout, stderr } = await run(`nokv export --cluster ${address} ${ORDERS} --skip-collections -o orders.jsonl
     nokv import orders.jsonl --workdir copy --key-encoding ordered
     nokv import orders.jsonl --workdir copy --key-encoding json --value-encoding msgpack; ls -d copy
     sed 's/$/ /' orders.jsonl > saved && mv saved orders.jsonl
