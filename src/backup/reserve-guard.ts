@@ -3,15 +3,20 @@
  * the database's writes.
  *
  * Device numbers do not show whether a target shares its space with the workdir, because subvolumes and datasets of one
- * pool differ in them. A copy is therefore refused if it fits beside the reserve in the free space of neither place.
+ * pool differ in them. Two places therefore count as one disk if they report the same free space.
  */
 
 import { ClosedError, NokvError } from '../base/errors.js';
+import { KIB } from '../base/limits.js';
 import type { ObjectStore } from '../base/object-store.js';
 import { formatBytes } from '../base/text/units.js';
 import type { DbParts } from '../engine/parts.js';
 import { diskUse } from '../engine/write/disk-room.js';
+import { freeBytes } from '../engine/write/free-bytes.js';
 import { directoryBehind } from './target/forwarding-store.js';
+
+/** Two queries of one disk may differ by this much, because of small files that come and go between them. */
+const NOISE_BYTES = 64 * KIB;
 
 /** Resolves to the error that refuses a copy of this many bytes, or to undefined if there is room. */
 export type ReserveGuard = (bytes: number) => Promise<NokvError | undefined>;
@@ -22,12 +27,15 @@ export function reserveGuard(parts: DbParts, store: ObjectStore, signal: AbortSi
     if (target === undefined) return undefined;
     const state = parts.state();
     if (state === undefined) throw new ClosedError('back up');
-    const { freeBytes, reserveBytes, unflushedBytes } = diskUse(parts.core, state);
+    const { freeBytes: before, reserveBytes, unflushedBytes } = diskUse(parts.core, state);
     const keptBytes = Math.ceil(reserveBytes + unflushedBytes);
-    if (freeBytes - bytes >= keptBytes) return undefined;
+    if (before - bytes >= keptBytes) return undefined;
     const { directory } = target;
     const targetFreeBytes = await target.disk.call(signal, 'freeBytes', directory);
-    if (targetFreeBytes - bytes >= keptBytes) return undefined;
+    // Writes go on meanwhile, so the answer of the target is compared with one before it and one after it.
+    const after = freeBytes(parts.env, parts.workdir);
+    const distance = Math.max(Math.min(before, after) - targetFreeBytes, targetFreeBytes - Math.max(before, after));
+    if (distance > NOISE_BYTES || targetFreeBytes - bytes >= keptBytes) return undefined;
     const message =
       `Cannot back up into ${directory}: the copy needs ${formatBytes(bytes)}, and the disk has ` +
       `${formatBytes(targetFreeBytes)} free, of which ${formatBytes(keptBytes)} must stay as the reserve of the database`;

@@ -2,7 +2,7 @@
 
 import { linkSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { openDb } from '../../src/api/open.js';
 import { listWith } from '../../src/backup/list-backups.js';
 import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
@@ -129,6 +129,24 @@ describe('a disk with little more than the reserve', () => {
     fs.setCapacity(undefined);
     expect(listWith(env, BACKUPS)).toHaveLength(1);
     expect(await restoredRows(fs)).toEqual(rows);
+  });
+
+  it('is backed up to another disk that has room only for the copy', async () => {
+    const { db, fs, rows } = await filled();
+    const free = vi.spyOn(fs, 'freeBytes').mockImplementation((path) => (path === BACKUPS ? 200_000 : 10_000));
+    await db.backup(BACKUPS);
+    free.mockRestore();
+    expect(await restoredRows(fs)).toEqual(rows);
+  });
+
+  it('is recognized as the disk of the target while another program fills it', async () => {
+    const { db, fs } = await filled();
+    let freeBytes = 0;
+    vi.spyOn(fs, 'freeBytes').mockImplementation((path) => {
+      if (path === BACKUPS) return (freeBytes = 10_000) + 120_000;
+      return freeBytes || 250_000;
+    });
+    await expect(db.backup(BACKUPS)).rejects.toMatchObject(refusal);
   });
 
   it('takes reflinks', async () => {

@@ -1,11 +1,12 @@
 /** Backups on the simulated disk, through directory threads that the test can stall. */
 
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { openDb } from '../../src/api/open.js';
 import { pruneWith } from '../../src/backup/prune-backups.js';
 import { openTarget } from '../../src/backup/target/target.js';
 import type { DirectoryCall, Env, Fs } from '../../src/base/env.js';
 import { DirectoryCalls } from '../../src/engine/copy/directory-calls.js';
+import { openDatabaseStore } from '../../src/node/redis/redis-store.js';
 import { SMALL } from '../crash/simulation.js';
 import { BACKUPS, envOn, restoredRows, rowsOf } from './backup-fixture.js';
 import { drive, pass } from './log/log-fixture.js';
@@ -125,6 +126,24 @@ describe('a stalled backup directory', () => {
     expect((failure as { code: string } | undefined)?.code).toBe(code);
     if (starting !== false) expect(await starting).toMatchObject({ code: 'NOKV_CLOSED' });
     await (await openDb(envOn(sim.fs, 2), '/db', SMALL)).close();
+  });
+
+  it('ends the start of a gateway for which it is new', async () => {
+    const { clock, env, stallAt } = machine();
+    stallAt();
+    const starting = openDatabaseStore(env, '/db', SMALL, { target: BACKUPS }).catch((error: unknown) => error);
+    await pass(clock, 90_000);
+    expect(await Promise.race([starting, Promise.resolve('waiting')])).toMatchObject({ code: 'NOKV_TIMEOUT' });
+  });
+
+  it('lets a gateway start that has followed it through a symbolic link', async () => {
+    const { clock, env, stallAt } = machine();
+    const realPath = vi.spyOn(DirectoryCalls.prototype, 'realPath').mockReturnValue(BACKUPS);
+    const start = () => drive(clock, openDatabaseStore(env, '/db', SMALL, { target: '/link' }));
+    await drive(clock, (await start()).close());
+    realPath.mockRestore();
+    stallAt();
+    expect(await (await start()).keyCount()).toBe(0);
   });
 
   it('fails the cleanup after an abandoned put instead of keeping it waiting', async () => {

@@ -63,7 +63,10 @@ export interface Origin {
   readonly continuation?: Continuation | undefined;
   /** Set if the database was restored. */
   readonly verified?: VerifiedBackup | undefined;
-  /** The locations of the targets that have accepted a write of this workdir's follower, newest first. */
+  /**
+   * The locations of the targets that have accepted a write of this workdir's follower, newest first. The followers of
+   * releases up to 0.10.0 leave it undefined.
+   */
   readonly targets?: readonly string[] | undefined;
   /** Set if the restore has left out other states of the target on purpose (choice.ts). */
   readonly choice?: Choice | undefined;
@@ -151,6 +154,11 @@ function isAlreadyNoted(noted: ForkPoint | undefined, next: FollowerFork): boole
   return noted.kind === 'following' && noted.opened?.run === next.opened?.run;
 }
 
+/** True if a follower has written the note without naming its target, as those of releases up to 0.10.0 do. */
+function hasUnnamedTarget(note: Origin | undefined): boolean {
+  return note?.forkPoint !== undefined && !isOfRestore(note.forkPoint) && note.targets === undefined;
+}
+
 /** Returns the identity of the database that has written the note of a workdir. */
 export function notedDatabase(fs: Fs, workdir: string): string | undefined {
   const database = readNote(fs, fs.join(workdir, CHANGES_DIRECTORY))?.['database'];
@@ -194,22 +202,29 @@ export class OriginNote {
     };
   }
 
-  /** True if the workdir has followed the target at this location, or was restored from it. */
+  /**
+   * True if the workdir has followed the target at this location, or was restored from it. If the note does not name
+   * the target that the workdir has followed, every location counts as that target until `advance` names one.
+   */
   knowsTarget(location: string): boolean {
     const note = this.read();
-    return note?.verified?.target === location || note?.targets?.includes(location) === true;
+    return hasUnnamedTarget(note) || note?.verified?.target === location || note?.targets?.includes(location) === true;
   }
 
-  /** Records that a target has accepted a write. If the note cannot be written, the target only stays unknown. */
-  addTarget(location: string): Promise<void> {
-    return this.#run(this.#addTargetSteps(location));
+  /**
+   * Records that the target with these locations has accepted a write. If the note cannot be written, the target only
+   * stays unknown.
+   */
+  addTarget(locations: readonly string[]): Promise<void> {
+    return this.#run(this.#addTargetSteps(locations));
   }
 
-  *#addTargetSteps(location: string): SyncSteps {
+  *#addTargetSteps(locations: readonly string[]): SyncSteps {
     const before = this.read();
     if (before === undefined) return;
+    const targets = [...new Set([...locations, ...(before.targets ?? [])])].slice(0, TARGETS_MAX);
     try {
-      yield* this.#writeSteps({ ...before, targets: [location, ...(before.targets ?? [])].slice(0, TARGETS_MAX) });
+      yield* this.#writeSteps({ ...before, targets });
     } catch (error) {
       if (!(error instanceof IoError)) throw error;
     }
@@ -243,21 +258,22 @@ export class OriginNote {
    * Records that the database has the changes of a chain up to a fork point. `replaced` lists the chains of the same
    * target, whose fork points this one replaces. The log must go on when the database's own disk is full, so a failure
    * only removes the outdated note. This method creates no directory, because that would bring back a deleted workdir,
-   * which a restore then refuses.
+   * which a restore then refuses. `locations` name the target, for a note that has not named it so far.
    */
-  advance(forkPoint: FollowerFork, replaced: readonly string[] = []): Promise<void> {
-    return this.#run(this.#advanceSteps(forkPoint, replaced));
+  advance(forkPoint: FollowerFork, replaced: readonly string[] = [], locations: readonly string[] = []): Promise<void> {
+    return this.#run(this.#advanceSteps(forkPoint, replaced, locations));
   }
 
-  *#advanceSteps(forkPoint: FollowerFork, replaced: readonly string[]): SyncSteps {
+  *#advanceSteps(forkPoint: FollowerFork, replaced: readonly string[], locations: readonly string[]): SyncSteps {
     const before = this.read();
     if (isAlreadyNoted(before?.forkPoint, forkPoint)) return;
     const earlier = [before?.forkPoint ?? [], before?.earlier ?? []]
       .flat()
       .filter((one) => one.chain !== forkPoint.chain && !replaced.includes(one.chain ?? ''))
       .slice(0, EARLIER_MAX);
+    const targets = hasUnnamedTarget(before) ? locations : (before?.targets ?? []);
     try {
-      yield* this.#writeSteps({ ancestors: [], ...before, forkPoint, earlier });
+      yield* this.#writeSteps({ ancestors: [], ...before, forkPoint, earlier, targets });
     } catch (error) {
       if (!(error instanceof IoError)) throw error;
       this.#remove();

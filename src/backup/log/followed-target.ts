@@ -8,7 +8,7 @@
 
 import { NokvError } from '../../base/errors.js';
 import type { ObjectSource, ObjectStore, TargetLock } from '../../base/object-store.js';
-import { ForwardingStore } from '../target/forwarding-store.js';
+import { directoryBehind, ForwardingStore } from '../target/forwarding-store.js';
 import { exists } from '../target/read-object.js';
 import { BASE_NAME, CHAIN_NAME, chainFolder, chainName } from './layout.js';
 
@@ -18,6 +18,14 @@ export class FollowedTarget extends ForwardingStore {
 
   static of(store: ObjectStore): FollowedTarget {
     return store instanceof FollowedTarget ? store : new FollowedTarget(store);
+  }
+
+  /**
+   * The values that `location` may have at a later start. While the disk of a directory hangs, its symbolic links
+   * cannot be resolved.
+   */
+  get locations(): string[] {
+    return [...new Set([this.location, directoryBehind(this)?.disk.path ?? this.location])];
   }
 
   /** @throws (rejects) NokvError NOKV_NOT_FOUND if this is not the target that the follower has been writing */

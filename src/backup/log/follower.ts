@@ -26,7 +26,7 @@
  */
 
 import { setMaxListeners } from 'node:events';
-import type { Env } from '../../base/env.js';
+import type { Env, Timer } from '../../base/env.js';
 import { ClosedError, CorruptionError, hasCode, IoError, NokvError } from '../../base/errors.js';
 import type { ObjectStore, TargetLock, TargetSealing } from '../../base/object-store.js';
 import { ThrottledLog } from '../../base/throttled-log.js';
@@ -85,6 +85,8 @@ export interface FollowerOptions {
    * backups.
    */
   readonly outlastsOutage?: boolean | undefined;
+  /** The start fails with NOKV_TIMEOUT unless it has opened the log within this time. Default: no limit. */
+  readonly openTimeoutMs?: number | undefined;
   /** If true, the start lasts until the first checkpoint, and fails with the first error before it. */
   readonly awaitsCheckpoint?: boolean | undefined;
   /**
@@ -236,7 +238,8 @@ class Follower implements LogFollower {
       signal?.removeEventListener('abort', onAbort);
       await this.#lock?.release();
     };
-    const opening = this.#open();
+    const timer = this.#limitOpening();
+    const opening = this.#open().finally(() => timer?.cancel());
     try {
       await (this.#options.outlastsOutage === true ? this.#unlessOutage(opening) : opening);
     } catch (error) {
@@ -247,6 +250,14 @@ class Follower implements LogFollower {
     const run = (): Promise<void> => this.#runLoops();
     this.done = opening.then(run, run).finally(release);
     this.done.catch(() => undefined);
+  }
+
+  #limitOpening(): Timer | undefined {
+    const { openTimeoutMs } = this.#options;
+    if (openTimeoutMs === undefined) return undefined;
+    const message = `Cannot open the change log in ${this.#store.location} within ${openTimeoutMs / 1000} seconds`;
+    const hint = 'Check that the disk of the target answers';
+    return this.#env.clock.setTimer(openTimeoutMs, () => this.#end(new NokvError('NOKV_TIMEOUT', message, { hint })));
   }
 
   /** Rejects only if `opening` fails soon, with an error that no retry can cure. */
@@ -433,7 +444,11 @@ class Follower implements LogFollower {
     const resumed = newest === undefined ? undefined : await this.#resume(newest);
     const writer = resumed ?? (await this.#begin(earlier));
     const opened = { run: this.#source.run ?? NO_RUN, sequence: writer.stored.sequence };
-    await this.#options.originNote?.advance({ kind: 'following', chain: writer.chain, opened }, earlier);
+    await this.#options.originNote?.advance(
+      { kind: 'following', chain: writer.chain, opened },
+      earlier,
+      this.#store.locations,
+    );
     const isNew = writer.chain !== this.#chain;
     this.#writer = writer;
     this.#chain = writer.chain;

@@ -1,6 +1,7 @@
 /** A gateway serves during an outage only of a backup target that has worked for its workdir. */
 
 import { expect, it } from 'vitest';
+import { notedDatabase, OriginNote } from '../../../src/backup/history/origin.js';
 import { restoreWith } from '../../../src/backup/restore/restore-workdir.js';
 import { openDatabaseStore } from '../../../src/node/redis/redis-store.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
@@ -71,6 +72,21 @@ it('serves during an outage of the target from which it was restored', async () 
   await db.backup(BACKUPS);
   await restoreWith(env, BACKUPS, '/restored');
   expect(await (await start(env.fs, { workdir: '/restored', full: BACKUPS }).started).keyCount()).toBe(1);
+});
+
+it('takes the target of a workdir that 0.10.0 has followed for its own, until one accepts a write', async () => {
+  const first = start(await diskWithRow());
+  await first.started;
+  const disk = first.env.fs.killClone();
+  const note = new OriginNote(disk, '/db', notedDatabase(disk, '/db') ?? '');
+  await note.write({ ancestors: [], forkPoint: note.read()?.forkPoint });
+
+  const down = start(disk, { full: BACKUPS });
+  expect(await (await down.started).keyCount()).toBe(1);
+  const up = start(down.env.fs);
+  await up.started;
+  expect(await (await start(up.env.fs, { full: BACKUPS }).started).keyCount()).toBe(1);
+  await expect(start(up.env.fs, { target: '/other', full: '/other' }).started).rejects.toThrow('/other');
 });
 
 it('stops waiting for a new target at a signal', async () => {
