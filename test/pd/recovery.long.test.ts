@@ -27,7 +27,7 @@ describe('a PD that starts with empty disks', () => {
     await world.rebuildPd();
     await world.pass(3_000);
     for (const call of [ID, TIMESTAMP]) {
-      await expect(ask(world, call)).rejects.toThrow(/empty disks.*begins at key m/);
+      await expect(ask(world, call)).rejects.toThrow(/empty disks.*the region after region \d+$/);
     }
     await world.settled(db.put('a', 'single regions go on'));
     // The wait is not forgotten in a restart.
