@@ -77,6 +77,11 @@ export default class Undo extends InspectingCommand<typeof Undo> {
       min: 1,
       dependsOn: ['from'],
     }),
+    'trust-backup': toggle({
+      description:
+        'with --from, accept a backup that may not be the past of this cluster, such as that of an embedded database',
+      env: 'NOKV_UNDO_TRUST_BACKUP',
+    }),
     'staging-dir': string({
       description: 'with --from, the directory in which the backup is unpacked meanwhile',
       env: 'NOKV_STAGING_DIR',
@@ -230,12 +235,10 @@ export default class Undo extends InspectingCommand<typeof Undo> {
       target: flags.from,
       id: flags.id,
       stagingDirectory: flags['staging-dir'],
-      onChosen: (id, isOfCluster) => {
+      trustBackup: flags['trust-backup'],
+      onChosen: (id) => {
         const text = `unpacking backup ${id} in ${flags['staging-dir']}`;
         if (this.#isNew(text)) this.note(text);
-        if (!isOfCluster) {
-          this.caution(`backup ${id} is of an embedded database; make sure that this cluster was migrated from it`);
-        }
       },
       onWarning: (warning) => this.caution(warning),
     };

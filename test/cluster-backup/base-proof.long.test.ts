@@ -116,14 +116,17 @@ it('prefers a proven base to a newer backup of an earlier release, and warns abo
   expect(await plan(world)).toMatchObject({ backupId: 2, warning });
 });
 
-it('warns an undo that restores from an unproven base', async () => {
+it('lets an undo use an unproven backup only if the caller trusts it', async () => {
   const { world, atMs } = await withBackupOfCopy([], false);
   const warnings: string[] = [];
   const onWarning = (warning: string): void => void warnings.push(warning);
   const backups = { target: '/backups', id: 2, stagingDirectory: '/', onWarning };
   const { record } = (world.nodes.get(1) as ClusterNode).store.regions.cluster;
   const env = world.followerEnv;
-  await world.settled(withRestorer(env, record, backups, undefined, (restore) => restore(atMs)));
+  const restoreAt = (at: number | undefined, trustBackup?: boolean) =>
+    world.settled(withRestorer(env, record, { ...backups, trustBackup }, undefined, (restore) => restore(at)));
+  for (const at of [atMs, undefined]) await expect(restoreAt(at)).rejects.toThrow('Cannot undo: nothing proves');
+  await restoreAt(atMs, true);
   expect(warnings).toEqual([expect.stringContaining('nothing proves that backup 2')]);
 });
 

@@ -56,13 +56,13 @@ async function stage({ keepsHistory = false, isUndated = false, pdSize = 0 }: Mi
   await world.settled(Promise.all([world.startStore(1), ...world.firstStartsOfPd()]));
   const db = await world.connect();
   const cluster = await world.settled(reachCluster(env, world.addresses));
-  const backups = { target: '/backups', stagingDirectory: '/' };
+  const backups = { target: '/backups', stagingDirectory: '/', trustBackup: true };
   // The backups lie on the store's machine.
   const undoEnv = world.storeEnvs.get(1)!;
   return {
-    ...{ world, env, db, mark, asOf, until, unlogged },
-    undo: (times: Pick<UndoOptions, 'asOf' | 'until'>) =>
-      world.settled(undoRange(undoEnv, cluster, { prefix: Buffer.from('u:'), backups, ...times })),
+    ...{ world, env, db, mark, asOf, until, unlogged, backups },
+    undo: (options: Omit<UndoOptions, 'prefix'>) =>
+      world.settled(undoRange(undoEnv, cluster, { prefix: Buffer.from('u:'), backups, ...options })),
     rows: async () =>
       (await world.settled(db.getMany(KEYS))).map((value) => value && Buffer.from(value).toString()).join(),
   };
@@ -106,6 +106,14 @@ it.each<Migration>([{}, { keepsHistory: true }, { isUndated: true }])(
     expect(await rows()).toBe('old,later,later,later');
   },
 );
+
+it('only counts the changes from the backup of an embedded database that the caller has not trusted', async () => {
+  const { undo, rows, asOf, until, backups } = await stage({});
+  const options = { asOf, until, backups: { ...backups, trustBackup: false } };
+  await expect(undo(options)).rejects.toMatchObject({ code: 'NOKV_REFUSED', details: { option: 'trustBackup' } });
+  expect(await undo({ ...options, isDryRun: true })).toMatchObject({ restored: 1 });
+  expect(await rows()).toBe(',later,later,later');
+});
 
 it('refuses an end of the mistake that neither the change log nor the cluster has', async () => {
   const { undo, rows, asOf, unlogged } = await stage({});

@@ -2,6 +2,7 @@
  * Gives an undo the past states that the cluster no longer has. Each is an ordinary restore into a temporary workdir.
  */
 
+import { joinWarnings } from '../../backup/history/doubts.js';
 import { scanOf } from '../../backup/restore/database-sink.js';
 import { type ChosenBackup, chooseSource } from '../../backup/restore/restore-source.js';
 import { restoreWith } from '../../backup/restore/restore-workdir.js';
@@ -23,9 +24,11 @@ export interface UndoBackups extends TargetOptions {
   readonly id?: number | undefined;
   /** The directory in which the temporary workdirs are made. */
   readonly stagingDirectory: string;
-  /** Called before a backup is restored. Only the backup of a cluster proves where it came from. */
-  readonly onChosen?: (id: number, isOfCluster: boolean) => void;
-  /** Called if nothing proves that the backup and the log have the same history. */
+  /** Accepts a state that may not be the past of this cluster. By default, only a dry run accepts one. */
+  readonly trustBackup?: boolean | undefined;
+  /** Called before a backup is restored. */
+  readonly onChosen?: (id: number) => void;
+  /** Called for each accepted reason why a state may not be the past of this cluster. */
   readonly onWarning?: (warning: string) => void;
 }
 
@@ -77,7 +80,8 @@ export class RestoredState {
 
 /**
  * Runs `work`, and then removes the states that it has restored.
- * @throws (rejects) NokvError NOKV_REFUSED for the backup of another cluster; the errors of a restore, and of `work`
+ * @throws (rejects) NokvError NOKV_REFUSED for the backup of another cluster, and for a doubtful state without
+ * `trustBackup`; the errors of a restore, and of `work`
  */
 export function withRestorer<T>(
   given: Env,
@@ -86,11 +90,16 @@ export function withRestorer<T>(
   signal: AbortSignal | undefined,
   work: (restore: Restorer) => Promise<T>,
 ): Promise<T> {
-  const { target, id, stagingDirectory, onChosen, onWarning, s3 } = backups;
+  const { target, id, stagingDirectory, trustBackup, onChosen, onWarning, s3 } = backups;
   const keyed = withKeys(given, backups);
   const env = stagingEnv(keyed, keysOf(keyed, 'backupKey').length > 0);
   const directory = stagingPath(env.fs, stagingDirectory, record.identity);
   const opened: Db[] = [];
+  const checkDoubt = (doubt: string | undefined): void => {
+    if (doubt === undefined) return;
+    if (trustBackup !== true) throw untrusted(doubt);
+    onWarning?.(doubt);
+  };
   const restore: Restorer = async (at) => {
     const options = { at, signal, ...(s3 === undefined ? {} : { s3 }) };
     const { backup, log, doubt } = await withTarget(env, target, options, (store) =>
@@ -99,21 +108,32 @@ export function withRestorer<T>(
       }),
     );
     checkOrigin(backup, record);
-    onChosen?.(backup.id, backup.kind === 'cluster');
-    if (log?.warning !== undefined) onWarning?.(log.warning);
+    checkDoubt(joinWarnings(originDoubtOf(backup), log?.warning, doubt));
+    onChosen?.(backup.id);
     const workdir = env.fs.join(directory, `state-${opened.length}`);
     const { warning } = await restoreWith(env, target, workdir, { ...options, id: backup.id });
     // Only the replay of the log finds a hole.
-    if (log !== undefined && warning !== undefined && warning !== log.warning) onWarning?.(warning);
+    if (log !== undefined && warning !== log.warning) checkDoubt(warning);
     const db = await openStaged(env, workdir, backup.id);
     opened.push(db);
-    if (doubt !== undefined) onWarning?.(doubt);
     return new RestoredState(db, log?.timeMs ?? backup.record.createdMs, backup.kind === 'cluster');
   };
   return withStaging(env, directory, () => work(restore).finally(() => Promise.all(opened.map((db) => db.close()))));
 }
 
 /** The backup of an embedded database may precede a migration. Nothing records which database a cluster was made of. */
+function originDoubtOf({ id, kind }: ChosenBackup): string | undefined {
+  if (kind === 'cluster') return undefined;
+  return `backup ${id} is of an embedded database, and nothing proves that this cluster was made from it`;
+}
+
+function untrusted(doubt: string): NokvError {
+  return new NokvError('NOKV_REFUSED', `Cannot undo: ${doubt}. Nothing was changed`, {
+    hint: 'A wrong state would overwrite and delete keys. Check the counts of --dry-run, and give --trust-backup if the state is right',
+    details: { option: 'trustBackup' },
+  });
+}
+
 function checkOrigin({ id, kind, record }: ChosenBackup, { identity, version }: ClusterRecord): void {
   if (kind === 'cluster' && record.identity !== identity) {
     const identities = `identity ${identityText(record.identity)}, not ${identityText(identity)}`;

@@ -148,7 +148,8 @@ const SAFE_POINT_LAG_MS = 600_000;
 /**
  * Runs an undo. Each key changes atomically, but the range as a whole does not.
  * @throws (rejects) NokvError NOKV_INVALID for times in the wrong order, NOKV_CHANGED if the cluster no longer has the
- * state of `asOf`; NOKV_REFUSED for a value that is too large; the errors of cluster calls; the reason of `signal`
+ * state of `asOf`; NOKV_REFUSED for a value that is too large, or a doubtful backup; the errors of cluster calls; the
+ * reason of `signal`
  */
 export async function undoRange(env: Env, cluster: ReachedCluster, options: UndoOptions): Promise<UndoResult> {
   const { asOf, until = Infinity, backups, signal } = options;
@@ -190,7 +191,8 @@ export async function undoRange(env: Env, cluster: ReachedCluster, options: Undo
       return await run({ ...end, before: atWallTime(asOf) }, asOf);
     }
     const hasAfter = end.after === now.at || (await holdFrom(until).catch(falseIfGone));
-    return await withRestorer(env, record, backups, signal, async (restore: Restorer) => {
+    const trustBackup = backups.trustBackup === true || options.isDryRun === true;
+    return await withRestorer(env, record, { ...backups, trustBackup }, signal, async (restore: Restorer) => {
       const before = await restore(asOf);
       checkUntil(before.wallMs, options.until, now.wallMs);
       const restoreEnd = async (): Promise<End> => {
