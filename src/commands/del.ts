@@ -160,6 +160,8 @@ export default class Del extends BaseCommand<typeof Del> {
       let rows = 0;
       const dropped: KeyOwner[] = [];
       const range = { prefix, columnFamily: flags['column-family'], keysOnly: true };
+      // Collections have the same layout in every column family, but only the default one holds definitions.
+      const inDefaultFamily = { ...flags, 'column-family': 'default' } as const;
       const format = (count: number): string => formatCountOf(count, 'row');
       await this.withProgress({ label: 'Counting', format }, async (update) => {
         for await (const page of store.scan(range)) {
@@ -167,11 +169,11 @@ export default class Del extends BaseCommand<typeof Del> {
           await this.checkInterrupt();
           for (const { key } of page) {
             const isFirst = rows++ === 0;
-            const owner = ownerOfRawKey(flags, key);
+            const owner = ownerOfRawKey(inDefaultFamily, key);
             if (owner === undefined) continue;
             // A longer prefix selects only a part of one collection, so its first key stands for all of them.
             if (isFirst && prefix.length > owner.internalBytes) await refuseRawWrites(store, flags, 'delete', [key]);
-            const isDefinition = Buffer.compare(key, owner.definitionKey) === 0;
+            const isDefinition = range.columnFamily === 'default' && Buffer.compare(key, owner.definitionKey) === 0;
             if (isDefinition) dropped.push(owner);
             // The prefix of a collection's plain rows names it, and is one byte shorter than the internal prefix.
             const isUnnamed = prefix.length < owner.internalBytes - 1;

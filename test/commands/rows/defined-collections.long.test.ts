@@ -248,6 +248,10 @@ it.each<Shape>(['a workdir', 'a cluster'])('refuses the stored keys on %s', asyn
   for (const prefix of ['ff', `${hexOf(['users']).slice(0, -2)}fe`]) {
     expectFailure(await raw(Del, `--yes --prefix ${prefix} --key-format hex`), 2, '--with-collections');
   }
+  const inFamily = '--key-format hex --column-family write';
+  expect((await raw(Put, `${hexOf(['other'], 'k')} v ${inFamily}`)).status).toBe(0);
+  expectFailure(await raw(Del, `--yes --prefix ff ${inFamily}`), 2, 'covers the collection other');
+  expect((await raw(Del, `--yes --prefix ${hexOf(['other'])} ${inFamily}`)).status).toBe(0);
   await verify();
   expectFailure(await raw(Del, '--yes --prefix ffff --key-format hex --with-collections'), 0, 'collection users, with');
   expect((await raw(Count, '')).stdout).toBe('0\n');
