@@ -1,6 +1,6 @@
 /** Formats the overview of a workdir, with which `nokv stats` begins. */
 
-import { formatBytes, formatCount } from '../../base/text/units.js';
+import { formatBytes, formatCount, formatCountOf } from '../../base/text/units.js';
 import type { RowCount, WorkdirOverview } from '../../diagnose/inspect/workdir-overview.js';
 import type { Mode } from '../../engine/files/mode-file.js';
 import { fieldLines } from '../format/fields.js';
@@ -11,6 +11,7 @@ export function overviewLines(overview: WorkdirOverview, freeBytes: number | nul
   const free = freeBytes === null ? '' : ` (${formatBytes(freeBytes)} free)`;
   return fieldLines([
     ['rows', rows && rowsText(rows)],
+    ['collections', typeof rows === 'object' ? collectionsText(rows) : undefined],
     ['size', `${formatBytes(totalBytes)} on disk${free}`],
     ['format', format === undefined ? undefined : formatText(format, newestFormat)],
     ['mode', mode && modeText(mode)],
@@ -21,8 +22,13 @@ export function overviewLines(overview: WorkdirOverview, freeBytes: number | nul
 
 function rowsText(rows: RowCount | 'corrupt'): string {
   if (rows === 'corrupt') return 'cannot be counted, because a file is corrupt; run "nokv check"';
-  const { count, isExact } = rows;
-  return isExact ? formatCount(count) : `about ${formatCount(count)} ("nokv count" is exact)`;
+  const text = formatCount(rows.count) + (rows.collectionKeys === undefined ? '' : ' outside collections');
+  return rows.isExact ? text : `about ${text} ("nokv count" is exact)`;
+}
+
+function collectionsText({ collectionKeys, isExact }: RowCount): string | undefined {
+  if (collectionKeys === undefined) return undefined;
+  return `${isExact ? '' : 'about '}${formatCountOf(collectionKeys, 'stored key')}, including index entries`;
 }
 
 function formatText(format: number, newest: number): string {

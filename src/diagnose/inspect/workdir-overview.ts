@@ -6,6 +6,7 @@
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
+import { COLLECTIONS_MARK, splitCollectionKey } from '../../base/rows/collection-key.js';
 import { type Db, openDb } from '../../engine/db.js';
 import { LOCK_NAME } from '../../engine/files/file-names.js';
 import { type Mode, readMode, STANDALONE } from '../../engine/files/mode-file.js';
@@ -21,7 +22,10 @@ import { familyOf } from '../../requests/families.js';
 import type { WorkdirSurvey } from '../survey.js';
 
 export interface RowCount {
+  /** The rows outside collections, which `nokv count` counts too. */
   readonly count: number;
+  /** The stored keys of all collections, with index entries. Undefined if there is no collection. */
+  readonly collectionKeys?: number;
   readonly isExact: boolean;
 }
 
@@ -47,6 +51,9 @@ export interface WorkdirOverview extends Pick<WorkdirSurvey, 'state' | 'holder' 
  */
 export const COUNTED_ENTRIES_MAX = 100_000;
 const COUNTED_TABLE_BYTES_MAX = 32 * MIB;
+
+/** The search for a collection gives up after this many other keys that begin like those of collections. */
+const STRAY_KEYS_MAX = 1000;
 
 const LOCKED_STATES = {
   alive: 'running',
@@ -107,10 +114,20 @@ function countOrEstimate(db: Db): RowCount {
   const { entries, lsm } = db.stats();
   const tableBytes = lsm.levels.reduce((sum, level) => sum + level.size_bytes, 0);
   const state = db.parts.state();
-  if (state !== undefined && (entries > COUNTED_ENTRIES_MAX || tableBytes > COUNTED_TABLE_BYTES_MAX)) {
-    return { count: estimateRange(state, rangeOf(familyOf({}), {})).rows, isExact: false };
+  const isExact = state === undefined || (entries <= COUNTED_ENTRIES_MAX && tableBytes <= COUNTED_TABLE_BYTES_MAX);
+  const keysIn = (range: { gte?: Uint8Array; lt?: Uint8Array }): number => {
+    if (!isExact) return estimateRange(state, rangeOf(familyOf({}), range)).rows;
+    let count = 0;
+    for (const _ of db.scan({ ...range, keysOnly: true })) count++;
+    return count;
+  };
+  if (!hasCollections(db)) return { count: keysIn({}), isExact };
+  return { count: keysIn({ lt: COLLECTIONS_MARK }), collectionKeys: keysIn({ gte: COLLECTIONS_MARK }), isExact };
+}
+
+function hasCollections(db: Db): boolean {
+  for (const { key } of db.scan({ gte: COLLECTIONS_MARK, keysOnly: true, limit: STRAY_KEYS_MAX })) {
+    if (splitCollectionKey(key) !== undefined) return true;
   }
-  let count = 0;
-  for (const _ of db.scan({ keysOnly: true })) count++;
-  return { count, isExact: true };
+  return false;
 }

@@ -113,9 +113,10 @@ async function checkSpace(workdir: string, data: SkewedData, isCompacted: boolea
   }
 }
 
-async function rowsLineOf(workdir: string): Promise<string> {
+/** Returns the figures of `stats` for the rows outside collections and for the keys of collections. */
+async function figuresOf(workdir: string): Promise<string[]> {
   const { stdout } = await runInProcess(Stats, ['--workdir', workdir], true);
-  return /^rows +(.*)$/m.exec(stdout)![1]!.replaceAll(',', '');
+  return /^rows +(.*) outside.*\ncollections +(.*) stored/m.exec(stdout.replaceAll(',', ''))!.slice(1);
 }
 
 it.each(seeds(1, 5))('the figures of a workdir are true, seed %i', async (seed) => {
@@ -127,7 +128,8 @@ it.each(seeds(1, 5))('the figures of a workdir are true, seed %i', async (seed) 
     else await db.compact();
     await db.close();
     await untilExpired(data);
-    expect(await rowsLineOf(workdir)).toBe(String(data.live.length));
+    const outside = data.live.filter(({ place }) => place === '').length;
+    expect(await figuresOf(workdir)).toEqual([String(outside), String(data.live.length - outside)]);
     checkLargest(workdir, data.live);
     await checkSpace(workdir, data, step === 'compact');
     const sizes = await browse({ workdir }, data);
@@ -143,7 +145,7 @@ it.each(seeds(1, 5))('the figures of a workdir are true, seed %i', async (seed) 
     Array.from({ length }, (_, i) => ({ type: 'put', key: `x/${i}`, value })),
   );
   await db.close();
-  const rows = Number(/^about (\d+) /.exec(await rowsLineOf(workdir))?.[1]);
+  const rows = (await figuresOf(workdir)).reduce((sum, text) => sum + Number(/^about (\d+)$/.exec(text)?.[1]), 0);
   expect(rows).toBeGreaterThan(0.9 * data.live.length);
   expect(rows).toBeLessThan(1.1 * data.versions.length);
 });

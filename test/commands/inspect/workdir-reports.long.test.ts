@@ -7,6 +7,7 @@ import { crc32 } from '../../../src/base/bytes/crc32.js';
 import { fold } from '../../../src/cli/format/fold.js';
 import Check from '../../../src/commands/check.js';
 import Compact from '../../../src/commands/compact.js';
+import Count from '../../../src/commands/count.js';
 import Doctor from '../../../src/commands/doctor.js';
 import Export from '../../../src/commands/export.js';
 import Find from '../../../src/commands/find.js';
@@ -81,9 +82,29 @@ describe('the reports', () => {
       while (keys.length > 0) await db.batch(keys.splice(0, 5000).map((key) => ({ type: 'put', key, value: '' })));
       await db.flush();
       expect(await shown(Stats)).toMatch(/^rows +about 100,001 /);
+      await db.collection('users').put('ada', '');
+      await db.flush();
+      expect(await shown(Stats)).toMatch(
+        /^rows +about [\d,]+ outside collections .*\ncollections +about [\d,]+ stored/,
+      );
     } finally {
       await db.close();
     }
+  });
+
+  it('stats counts the same rows as count, and the stored keys of collections apart', async () => {
+    const db = await open(workdir);
+    await db.put('a', '');
+    await db.put(Uint8Array.of(0xff, 0xff, 1), '');
+    await db.close();
+    expect(await shown(Count)).toBe('2\n');
+    expect(await shown(Stats)).toMatch(/^rows +2\nsize/);
+    const again = await open(workdir);
+    await again.del(Uint8Array.of(0xff, 0xff, 1));
+    for (const key of ['ada', 'bob', 'eve']) await again.collection('users').put(key, '');
+    await again.close();
+    expect(await shown(Count)).toBe('1\n');
+    expect(await shown(Stats)).toMatch(/^rows +1 outside collections\ncollections +3 stored keys/);
   });
 
   it('stats names the store of a node, and claims no number of rows for it', async () => {
