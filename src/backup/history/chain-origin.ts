@@ -59,11 +59,11 @@ async function lineageOf(chain: NewChain): Promise<Pick<ChainOrigin, 'ancestors'
 }
 
 /** Returns undefined after an error that no retry can cure. */
-export async function ifReadable<T>(reading: Promise<T>, signal: AbortSignal): Promise<T | undefined> {
+export async function ifReadable<T>(reading: Promise<T>, signal: AbortSignal | undefined): Promise<T | undefined> {
   try {
     return await reading;
   } catch (error) {
-    signal.throwIfAborted();
+    signal?.throwIfAborted();
     if (error instanceof NokvError && !error.retryable) return undefined;
     throw error;
   }

@@ -5,15 +5,18 @@
 
 import { NokvError } from '../../base/errors.js';
 import { isForbidden } from '../../base/files/file-access.js';
+import type { ObjectStore } from '../../base/object-store.js';
 import { type FullBackup, isSameSource, lostBaseOf } from '../log/bases.js';
 import type { Chain } from '../log/chain.js';
 import { corruptLog } from '../log/chunk.js';
 import { type CoveredWindow, windowsOf } from '../log/coverage.js';
-import type { TargetInventory } from '../log/inventory.js';
+import { readInventory, type TargetInventory } from '../log/inventory.js';
 import { notCovered } from '../log/not-covered.js';
 import { type Plan, planIn } from '../log/plan.js';
 import { hidingChainOf } from '../log/unreadable-log.js';
 import { backupIds } from '../target/target.js';
+import { ifReadable } from './chain-origin.js';
+import type { Choice } from './choice-record.js';
 import { chainsLeftBy, isBackupGivenUp, newestOf, readChoice } from './choice.js';
 import { isOfRestore } from './fork-point.js';
 import { type HistoryEnd, listStates } from './history-end.js';
@@ -34,8 +37,61 @@ export interface Latest {
  * store
  */
 export async function latestOf(inventory: TargetInventory): Promise<Latest | undefined> {
+  const { states, lastChain } = await historiesOf(inventory, await readChoice(inventory.store, inventory.signal));
+  const [state] = states;
+  if (state === undefined) return undefined;
+  if (states.length > 1) throw severalHistories(inventory.store.location, states);
+  return { state, warning: await unreachableWarning(state, lastChain) };
+}
+
+/**
+ * Refuses to repeat the recorded choice of backup `id` once the target has gone on from that state. A command from a
+ * shell's history, or a variable that is still set, would otherwise give up all changes since the first choice.
+ * `chain` continues that backup.
+ * @throws (rejects) NokvError NOKV_INVALID, NOKV_CORRUPTION; the errors of the store
+ */
+export async function mustNotChooseAgain(
+  inventory: TargetInventory,
+  id: number,
+  chain: string | undefined,
+): Promise<void> {
   const { store, signal } = inventory;
   const choice = await readChoice(store, signal);
+  if (choice?.isWhole !== true || choice.backup !== id) return;
+  const { states } = await historiesOf(inventory, choice);
+  if (states.some((one) => one.chain?.id === chain && (chain !== undefined || one.backup.id === id))) return;
+  throw new NokvError(
+    'NOKV_INVALID',
+    `Cannot choose backup ${id} in ${store.location}: it was already chosen, and the target has a later state`,
+    {
+      hint:
+        'Leave out --choose, or unset NOKV_RESTORE_CHOOSE, to restore the latest state. To return to the earlier state, give ' +
+        `--id ${id}${chain === undefined ? '' : ' --at latest'}`,
+      details: { directory: store.location, id },
+    },
+  );
+}
+
+/**
+ * Returns the ids of the full backups that a restore of the latest state offers as choices, or none if it does not
+ * refuse to choose. Damage that hides the latest state gives none too.
+ * @throws (rejects) the errors of the store that a retry may cure
+ */
+export async function undecidedIds(store: ObjectStore, signal: AbortSignal | undefined): Promise<number[]> {
+  const read = async (): Promise<Histories> =>
+    historiesOf(await readInventory(store, signal), await readChoice(store, signal));
+  const states = (await ifReadable(read(), signal))?.states ?? [];
+  return states.length > 1 ? states.map(({ backup }) => backup.id) : [];
+}
+
+interface Histories {
+  /** The newest state, followed by its rivals. Empty if the target has no readable backup. */
+  readonly states: readonly HistoryEnd[];
+  /** The newest chain, unless the choice has given it up. */
+  readonly lastChain?: Chain | undefined;
+}
+
+async function historiesOf(inventory: TargetInventory, choice: Choice | undefined): Promise<Histories> {
   const left = await chainsLeftBy(choice, inventory.chains);
   // The selected state stays the latest one until the database that was restored from it has stored a later one.
   const chains = inventory.chains.filter((chain) => left.includes(chain) || chain.id === choice?.chain);
@@ -44,19 +100,12 @@ export async function latestOf(inventory: TargetInventory): Promise<Latest | und
   const backup = newestOf(log === undefined ? backups : backups.filter((one) => isLater(one, log)));
   const alone = log === undefined ? (backup ?? newestOf(inventory.backups)) : backup;
   const state = alone === undefined ? log : { backup: alone };
-  if (state === undefined) return undefined;
+  if (state === undefined) return { states: [] };
   await mustHideNoBackup(inventory, Math.max(state.backup.id, choice?.lastBackup ?? 0));
   const rivals = await rivalsOf(inventory, choice, state);
   // The follower could not confirm that the cluster still had the writes of this backup.
   if (backup !== undefined && log?.chain.unproven.has(backup.sequence) === true) rivals.push(log);
-  if (rivals.length > 0) throw severalHistories(store.location, [state, ...rivals]);
-  return {
-    state,
-    warning: await unreachableWarning(
-      state,
-      chains.find((one) => one === inventory.chains.at(-1)),
-    ),
-  };
+  return { states: [state, ...rivals], lastChain: chains.find((one) => one === inventory.chains.at(-1)) };
 }
 
 /**

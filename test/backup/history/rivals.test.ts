@@ -200,6 +200,29 @@ describe('the latest state of two histories', () => {
     expect(await site.answers({})).toEqual([`${keys} z`]);
   });
 
+  it('is not set back by a repeated choice', async () => {
+    const site = await forked();
+    await site.restore({ choose: 1 });
+    await site.restore({ choose: 1 }, '/new');
+    await site.run('/new', 'z');
+    await expect(site.restore({ choose: 1 })).rejects.toThrow(/already chosen, and the target has a later state/);
+    expect(await site.answers({})).toEqual(['a b z']);
+  });
+
+  it('is not chosen by a prune, although both have the same path', async () => {
+    const site = new Site();
+    await site.run('/db', 'a');
+    site.copy('/db', '/saved');
+    await site.run('/db', 'b');
+    runBlocking(removeDirectorySteps(site.env.fs, '/db'));
+    site.copy('/saved', '/db');
+    await site.run('/db', 'x');
+    expect(await site.prune(1)).toMatchObject({ removed: [], warnings: [expect.stringContaining('--choose')] });
+    expect(await site.answers({})).toEqual(['refused', 'a b', 'a x']);
+    await site.restore({ choose: 2 });
+    expect(await site.prune(1)).toMatchObject({ removed: [1] });
+  });
+
   it('is refused again if the history that was given up goes on', async () => {
     const site = await forked();
     await site.restore({ choose: 1 });
@@ -207,6 +230,7 @@ describe('the latest state of two histories', () => {
     expect(await site.answers({})).toEqual(['a b']);
     await site.run('/copy', 'y');
     expect(await site.answers({})).toEqual(['refused', 'a b', 'a x y']);
+    expect(await site.answers({ choose: 1 })).toEqual(['a b']);
   });
 
   it('is refused again if the choice is corrupt', async () => {
