@@ -187,6 +187,8 @@ export async function startMetricsServer(
   };
   const hasProbes = source.readiness !== undefined;
   const server = tls === undefined ? createServer(answer) : httpsServer(tls, hasProbes, answer);
+  // By default, Node drops a request whose client ends its side of the connection, as nc does, during the check.
+  if (source.checkCaller !== undefined) Object.assign(server, { httpAllowHalfOpen: true });
   budgetConnections(server);
   const actual = await listen(server, host, port);
   const name = host.includes(':') ? `[${host}]` : host;

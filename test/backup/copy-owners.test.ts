@@ -12,10 +12,11 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { openDb } from '../../src/api/open.js';
 import { restoreIntoDirectory } from '../../src/backup/restore/restore-directory.js';
 import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
+import type { Fs } from '../../src/base/env.js';
 import { IoError } from '../../src/base/errors.js';
 import { limitOfCopies } from '../../src/base/files/file-access.js';
 import { replaceTextSteps } from '../../src/base/files/replace-file.js';
@@ -53,6 +54,20 @@ async function serviceWorkdir() {
   chmodSync(at('db'), SERVICE.mode);
   return { env, db, at };
 }
+
+it.runIf(hasPosix())('refuses an open destination that it may not restrict, before it writes any data', async () => {
+  const [env, destination] = [realDisk(), temporaryDirectory()];
+  chmodSync(destination, 0o777);
+  vi.spyOn(env.fs as Required<Fs>, 'setAccess').mockImplementation((path) => {
+    throw new IoError({ op: 'chmod', path, errno: 'EPERM' });
+  });
+  const fill = vi.fn(() => Promise.resolve());
+  await expect(restoreIntoDirectory(env, destination, SERVICE, fill)).rejects.toMatchObject({ code: 'NOKV_REFUSED' });
+  expect(fill).not.toHaveBeenCalled();
+  expect(treeOf(destination)).toEqual([destination]);
+  await restoreIntoDirectory(env, join(destination, 'data'), SERVICE, fill);
+  expect(lstatSync(join(destination, 'data')).mode & 0o777).toBe(0o700);
+});
 
 describe.runIf(hasOptional('root', process.getuid?.() === 0))('root', () => {
   it('gives every kind of copy to the owner of a private workdir, in a directory of that owner', async () => {

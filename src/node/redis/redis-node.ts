@@ -69,8 +69,6 @@ export interface RedisNodeOptions {
   readonly metrics?: HostPort | undefined;
   /** If empty or absent, clients need no password. */
   readonly password?: string | undefined;
-  /** See UserOptions. */
-  readonly defaultNeedsPassword?: boolean | undefined;
   /** Each connection waits for this check before its first command is read. Default: none. */
   readonly checkCaller?: CallerCheck | undefined;
   /** The audit log, or the path of its file. Default: the log of the process, from the first user on. */
@@ -303,8 +301,7 @@ export class RedisNode {
 
   #createGateway(auditLog: Log | undefined): Gateway {
     const options = this.#options;
-    const { defaultNeedsPassword } = options;
-    const { group } = this.#store;
+    const { group, defaultNeedsPassword } = this.#store;
     return new Gateway({
       backend: this.#store.backend,
       group: group && {

@@ -25,6 +25,8 @@ export interface RedisStore {
   readonly backend: Backend;
   /** Undefined if the gateway can serve only the default user. */
   readonly users: UserStore | undefined;
+  /** See UserOptions. It returns true on a cluster that has a secret. */
+  readonly defaultNeedsPassword?: () => boolean;
   /** Present on a cluster. */
   readonly group?: Omit<GroupOptions, 'listener'>;
   /** Called with the settings of the gateway, before it accepts a client. */
@@ -133,9 +135,13 @@ export async function openClusterStore(env: Env, place: ClusterPlace): Promise<R
   });
   const workers = new WorkerThreads(env, cluster.nodes, options);
   const backend = new ClusterBackend(env, cluster, { workers });
+  // Only a cluster with a secret has users. A gateway that logs in with a certificate has no other sign of the secret.
+  const hasLogin =
+    (options.secret ?? options.user ?? (place.ignoresUsers === true ? options.tls?.cert : undefined)) !== undefined;
   return {
     backend,
     users,
+    defaultNeedsPassword: () => hasLogin || (users !== undefined && users.catalog.users.length > 0),
     group: { link: new GatewayLink(env, cluster), cursors: backend.cursors },
     configure: (config) => {
       if (place.catalogCopy !== undefined) backend.shareThread(config);

@@ -216,7 +216,6 @@ async function startRedis(
       isCertificateEnough: (secret ?? secretFile) === undefined,
     },
     password: redis.password,
-    defaultNeedsPassword: access.secret !== undefined,
     checkCaller,
     keyspaceEvents: redis.keyspaceEvents,
     cache: redis.cache,

@@ -45,7 +45,7 @@ export class AccessControl implements Access {
   readonly #store: UserStore | undefined;
   readonly #authenticator: Authenticator;
   readonly #hasAuditLog: boolean;
-  readonly #defaultNeedsPassword: boolean;
+  readonly #defaultNeedsPassword: UserOptions['defaultNeedsPassword'];
   /** The accounts of the current catalog that have been needed so far. */
   readonly #accounts = new Map<string, Account>();
   #default: Account;
@@ -63,7 +63,7 @@ export class AccessControl implements Access {
     const audit = new AuditLog(users?.auditLog ?? log, clock);
     this.#authenticator = new Authenticator(this.env, users?.store ?? { catalog: EMPTY_CATALOG }, audit);
     this.#hasAuditLog = users?.auditLog !== undefined;
-    this.#defaultNeedsPassword = users?.defaultNeedsPassword === true;
+    this.#defaultNeedsPassword = users?.defaultNeedsPassword;
     this.#default = this.accountOf(DEFAULT_USER) as Account;
     if (this.#store !== undefined) this.#store.onChange = () => this.#applyCatalog();
   }
@@ -87,7 +87,7 @@ export class AccessControl implements Access {
   }
 
   isOn({ name, rules, user }: Account): boolean {
-    if (!rules.isOn || !this.#defaultNeedsPassword || name !== DEFAULT_USER) return rules.isOn;
+    if (!rules.isOn || name !== DEFAULT_USER || this.#defaultNeedsPassword?.() !== true) return rules.isOn;
     return this.#host.config.password.length > 0 || (user !== undefined && user.passwords.length > 0);
   }
 

@@ -29,8 +29,8 @@ export interface UserOptions {
   /** Default: the log of the gateway, from the first user on. */
   readonly auditLog?: Log | undefined;
   /**
-   * If true, the default user is off while it has neither `requirepass` nor a stored password. A stored `nopass` does
-   * not change that, because ACL SETUSER stores this rule with any first change of that user.
+   * While it returns true, the default user is off unless it has `requirepass` or a stored password. A stored `nopass`
+   * does not change that, because ACL SETUSER stores this rule with any first change of that user.
    */
-  readonly defaultNeedsPassword?: boolean | undefined;
+  readonly defaultNeedsPassword?: (() => boolean) | undefined;
 }

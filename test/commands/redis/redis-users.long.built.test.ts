@@ -73,8 +73,13 @@ it('the gateway of a store and a separate one enforce the users of the cluster, 
   }
   const own = { NOKV_USER: 'app', NOKV_PASSWORD_FILE: join(home, 'password') };
   expect(run('role grant app --all-keys --access read-write').status).toBe(0);
-  const plain = await RedisProcess.start({ cluster }, ['--default-user-only'], own);
-  expect(await ask(plain.port, 'GET a:n', LOGIN)).toMatch(/^\$1\s+4\s+-WRONGPASS/);
+  const plain = await RedisProcess.start({ cluster }, ['--default-user-only'], {
+    ...own,
+    NOKV_REDIS_PASSWORD: 'shared',
+  });
+  expect(await ask(plain.port, 'GET a:n', 'AUTH shared', 'GET a:n', LOGIN)).toMatch(
+    /^-NOAUTH.*\s+\+OK\s+\$1\s+4\s+-WRONGPASS/,
+  );
   expect(run('user remove app').status).toBe(0);
   expect(await ask(redisPort, LOGIN)).toMatch(/^-WRONGPASS/);
   await expect.poll(() => ask(separate.port, LOGIN), { timeout: 60_000, interval: 300 }).toMatch(/^-WRONGPASS/);

@@ -3,10 +3,12 @@
 import { once } from 'node:events';
 import { connect as connectTcp } from 'node:net';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
 import { LazyNet } from '../../../src/env/net/lazy-net.js';
 import { createNodeEnv } from '../../../src/env/node-env.js';
+import { type MetricsServer, startMetricsServer } from '../../../src/metrics/metrics-server.js';
 import { ownUserCheck } from '../../../src/node/access/own-user.js';
 import { servePd } from '../../../src/node/pd/serve-pd.js';
 import { serve } from '../../../src/node/store/serve.js';
@@ -96,6 +98,15 @@ it('a PD member refuses another user on both ports', async () => {
   user.uid = 33;
   await expect(statusOf(listen)).rejects.toThrow(RULE);
   expect(await statusesOf(http, '/', '/api/regions', '/tso', '/livez')).toEqual([403, 403, 403, 200]);
+});
+
+it('answers an HTTP client that ends its side of the connection before its user is known', async () => {
+  // A later connection takes several turns of the event loop, in which the server sees the end of the first one.
+  const checkCaller = (): Promise<undefined> => fetch(`${server.url}/livez`).then(() => undefined);
+  const server: MetricsServer = await startMetricsServer({ stats: () => ({}), checkCaller });
+  onTestFinished(() => server.close());
+  const socket = connectTcp(server.port, '127.0.0.1').end('GET /debug/vars HTTP/1.1\r\nHost: localhost\r\n\r\n');
+  expect(await text(socket)).toMatch(/^HTTP\/1.1 200/);
 });
 
 it('says so if the system cannot tell the users', async () => {

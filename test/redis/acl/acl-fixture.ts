@@ -36,7 +36,7 @@ export async function withUsers(
     await store.change((catalog: Catalog) => withAccount(env, catalog, name, access));
   }
   const audit = new KeptLog();
-  const users = { store, hashes: env.hashes, auditLog: audit, defaultNeedsPassword };
+  const users = { store, hashes: env.hashes, auditLog: audit, defaultNeedsPassword: () => defaultNeedsPassword };
   const peers = new Peers(env, backend, () => env.clock.nextTurn(), config, users);
   const as = (user: string): Promise<Peer> => logIn(peers.connect(), user);
   return { ...served, env, store, audit, peers, as, root: peers.connect() };
