@@ -38,8 +38,13 @@ export interface ImportCheckOptions {
   /** Without it, only the keys are checked. */
   readonly judge: RowJudge | undefined;
   readonly allowsRepeatedKeys: boolean;
-  /** If true, an invalid line is refused too. Otherwise it is left to the importer. */
-  readonly refusesBadLines: boolean;
+  /**
+   * If true, only the first line of a key is judged. The stored row of a later line may be that of the first one, and
+   * an earlier pass has compared all of them with the original row.
+   */
+  readonly skipsRepeats: boolean;
+  /** If set, an invalid line is refused too, with this advice. Otherwise it is left to the importer. */
+  readonly badLineFix: string | undefined;
   /** True if this pass writes no row. */
   readonly isAhead: boolean;
   /** Formats a stored key for a message. */
@@ -88,7 +93,7 @@ export class ImportCheck {
     advance: () => boolean,
     linesDone: number,
   ): Promise<(LineRefusal & { readonly offset: number }) | undefined> {
-    const { parse, judge, refusesBadLines } = this.#options;
+    const { parse, judge, badLineFix, allowsRepeatedKeys, skipsRepeats } = this.#options;
     const nowMs = this.#options.nowMs();
     const [rows, starts]: [CheckedRow[], number[]] = [[], [reader.offset]];
     [this.#parsed, this.#firstLine] = [[], reader.line + 1];
@@ -100,24 +105,24 @@ export class ImportCheck {
       starts.push(reader.offset);
       if (typeof row !== 'object') continue;
       if ('problem' in row) {
-        if (refusesBadLines && line > linesDone) refusal = { line, problem: row.problem, fix: BAD_LINE_FIX };
+        if (badLineFix !== undefined && line > linesDone) refusal = { line, problem: row.problem, fix: badLineFix };
       } else if (row.isRedis !== true && (row.expiresAt === 0 || row.expiresAt > nowMs)) {
         const key = fieldBytes(row.key);
-        const objection = this.#addKey(key);
+        const found = allowsRepeatedKeys && judge === undefined ? 'new' : this.#seen.add(key);
         if (line <= linesDone) continue;
-        if (objection !== undefined) refusal = { line, ...objection };
-        else if (judge !== undefined) rows.push({ line, key, value: row.value });
+        if (found !== 'new' && !allowsRepeatedKeys) {
+          refusal = { line, ...this.#objectionTo(key, found) };
+        } else if (judge !== undefined && !(skipsRepeats && found === 'repeated')) {
+          rows.push({ line, key, value: row.value });
+        }
       }
     }
     if (rows.length > 0) refusal = (await judge?.(rows, this.#seen)) ?? refusal;
     return refusal && { offset: starts[refusal.line - this.#firstLine] as number, ...refusal };
   }
 
-  #addKey(key: Uint8Array): Objection | undefined {
-    const { allowsRepeatedKeys, judge, showKey } = this.#options;
-    if (allowsRepeatedKeys && judge === undefined) return undefined;
-    const found = this.#seen.add(key);
-    if (found === 'new' || allowsRepeatedKeys) return undefined;
+  #objectionTo(key: Uint8Array, found: 'repeated' | 'unknown'): Objection {
+    const { showKey } = this.#options;
     const allow = 'give --allow repeated-keys to write the lines of a key in their order';
     if (found === 'repeated') {
       return { problem: `an earlier line has the key ${showKey(key)} too`, fix: `Correct the keys, or ${allow}` };

@@ -59,7 +59,10 @@ export function fieldAt(row: unknown, column: string, isDeep: boolean): { readon
 export function droppedPaths(path: readonly string[], before: unknown, after: unknown): string[] {
   if (!isPlainObject(before) || !isPlainObject(after) || path.length >= MERGE_DEPTH_MAX) return [];
   return Object.entries(before).flatMap(([name, value]) => {
-    if (Object.hasOwn(after, name)) return droppedPaths([...path, name], value, after[name]);
+    // Any other value than an object erases all fields of the object that it replaces.
+    if (Object.hasOwn(after, name)) {
+      return droppedPaths([...path, name], value, isPlainObject(after[name]) ? after[name] : {});
+    }
     return value === undefined || value === null ? [] : [[...path, name].join('.')];
   });
 }

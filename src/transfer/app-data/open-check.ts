@@ -1,6 +1,6 @@
 /** Builds the checks of an import from its flags, and the merger that the checks share with the writer. */
 
-import { ImportCheck, type RowJudge } from '../import-check.js';
+import { BAD_LINE_FIX, ImportCheck, type RowJudge } from '../import-check.js';
 import type { ColumnType } from '../import-format.js';
 import type { ImportOptions } from '../import.js';
 import type { RowStore } from '../rows/row-store.js';
@@ -51,6 +51,10 @@ export async function openImportChecks(
   if (!hasFields && (allowsRepeatedKeys || source.isExport)) return { options: {} };
   const codec = await openRowCodec(flags);
   const comparison = hasFields ? await openComparison(store, flags, codec, source) : undefined;
+  // A cell that does not fit the type of the stored rows is an invalid line.
+  const typeFix = comparison?.types.size
+    ? '. To give a column another type than that of the stored rows, give --column-type'
+    : '';
   const checkOf = ({ options, table }: ImportInput, isAhead: boolean): ImportCheck => {
     const isFirstPass = isAhead || reopen === undefined;
     const judge: RowJudge | undefined = comparison && ((rows, seen) => comparison.rows.judge(rows, seen, isFirstPass));
@@ -59,8 +63,8 @@ export async function openImportChecks(
       parse: options.parse,
       judge,
       allowsRepeatedKeys,
-      // A cell that does not fit the type of the stored rows is an invalid line.
-      refusesBadLines: isAhead && table !== undefined && flags['skip-bad'] !== true,
+      skipsRepeats: !isFirstPass,
+      badLineFix: isAhead && table !== undefined && flags['skip-bad'] !== true ? BAD_LINE_FIX + typeFix : undefined,
       isAhead: isAhead || flags['dry-run'] === true,
       showKey: (key) => shownKey(codec, key),
       nowMs: source.nowMs,

@@ -48,6 +48,7 @@ const WHOLE = '"email":"a@x","age":1,"tags":[],"at":null';
 it.each<[string, string, RegExp, string]>([
   ['id,email\nn,n@x\na,a@x', '', /line 3 .* erase the stored fields "age", "tags", "to", "at".* --merge/, '--replace'],
   [`{"id":"a",${WHOLE},"to":{"city":"Oslo"}}`, '', /erase the stored field "to.zip"/, '--replace'],
+  [`{"id":"a",${WHOLE},"to":null}`, '', /erase the stored fields "to.city", "to.zip"/, '--replace'],
   ['id,email\nn,n@x\nn,m@x\n', '', /line 3 .* earlier line has the key "n"/, '--allow repeated-keys'],
   ['id,Email\nn,a@x\n', '--allow new-fields', /"Email", but the index "email" reads/, '--allow mismatches'],
   ['id,mail\nn,a@x\n', '', /lacks "email", which the index "email" needs/, '--allow new-fields'],
@@ -96,6 +97,19 @@ it('checks the last line of a long file before it writes the first', async () =>
   const lines = Array.from({ length: 1100 }, (_, i) => `n${i},${String(i).padEnd(1000, 'x')}\n`);
   expect(await run(`id,email\n${lines.join('')}a,a@x\n`)).toMatchObject(refusal(/line 1102 .* Nothing was written/));
   expect(await rows()).toEqual([ADA]);
+});
+
+it('names --column-type for a cell that does not fit the type of the stored rows', async () => {
+  const { run } = await shop();
+  expect(await run('id,age\nn,007\n')).toMatchObject(refusal(/leading zero.* --column-type/));
+});
+
+it('lets the later line of a key win, also if the earlier one has been written by then', async () => {
+  const { run, rows } = await shop();
+  const between = Array.from({ length: 40 }, (_, i) => ({ id: `o${i}`, text: 'x'.repeat(60_000) }));
+  const lines = [{ id: 'n', age: 1, note: 'first' }, ...between, { id: 'n', age: 2 }].map((row) => JSON.stringify(row));
+  expect(await run(lines.join('\n'), '--allow repeated-keys')).toMatchObject({ status: 0 });
+  expect((await rows())[1]).toEqual({ id: 'n', age: 2 });
 });
 
 it('merges deeply, and reads a position as an element where the stored rows have a list', async () => {
