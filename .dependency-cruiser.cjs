@@ -169,6 +169,8 @@ const isolationRules = [
     [
       'base/',
       'env/(platform/(holder-name|processes|shells)|stop-file|node-keys)\\.ts$',
+      // Decoding uses nothing of the machine. It is in `env` because `base` imports no package.
+      'env/input-text\\.ts$',
       // A command loads this file only if it was given a key.
       'config/key-file\\.ts$',
       // A command loads this file only after it has met corruption.
@@ -203,7 +205,7 @@ const isolationRules = [
     'commands-are-thin',
     'A command calls a node, a tool or the public API, and not the environment.',
     { path: '^src/commands/' },
-    { path: '^src/env/' },
+    { path: '^src/env/', pathNot: '^src/env/input-text\\.ts$' },
   ),
 ];
 
