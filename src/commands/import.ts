@@ -76,8 +76,9 @@ export default class Import extends BaseCommand<typeof Import> {
     '(new-rows), to add a field that no row has (new-fields), and to blank a value (blanks). Input from a pipe stops before the first ' +
     'such line, and can be resumed. An export without encodings replaces whole rows.\n\n' +
     'Each batch is recorded with its position in the file. After an interruption, a full disk or kill -9, the same command resumes ' +
-    'from there. An invalid line stops the import with status 2 and its line number; the rows before it stay written, but a CSV file is checked first. If rows ' +
-    'have been deleted or changed since, a resumed import writes the rest and then fails; --restart writes them again.\n\n' +
+    'from there. An invalid line stops the import with status 2 and its line number; the rows before it stay written, but a CSV ' +
+    'file is checked first. If rows have been deleted or changed since, a resumed import writes the rest and then fails; ' +
+    '--restart writes them again.\n\n' +
     'If FILE.checksum from `nokv export` is there, the command compares the file with it before it writes any row. A large Redis ' +
     'collection appears at the end of the import, and only if the file has all its elements. It replaces the key as a whole.\n\n' +
     'An export of a whole database brings its defined collections along. Where the target defines one already, the rows update its ' +

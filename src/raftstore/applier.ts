@@ -24,8 +24,8 @@
  *   region/ compute the metadata after splits, merges and configuration changes.
  * - An entry that was proposed for another key range advances the applied index, but changes no rows. Every replica
  *   decides that from the same log, so all replicas agree.
- * - The metadata of a peer in memory changes only after the batch is acknowledged, so it never runs ahead of the engine.
- *   The rows can be ahead of it, so a Raft snapshot takes its index from `visibleRegionOf`.
+ * - The metadata of a peer in memory changes only after the batch is acknowledged, so it never runs ahead of the
+ *   engine. The rows can be ahead of it, so a Raft snapshot takes its index from `visibleRegionOf`.
  * - A batch that fails with a transient error is retried unchanged before any other. Skipping a part of it would leave
  *   a silent gap.
  */

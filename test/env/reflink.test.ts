@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
 import { OWNER_ONLY } from '../../src/base/files/file-access.js';
 import { NodeFs } from '../../src/env/node-fs.js';
-import { HAS_DESCRIPTOR_PATHS } from '../../src/env/platform/files.js';
+import { hasLinux } from '../support/requires.js';
 import { temporaryDirectory } from './temp-directory.js';
 
 vi.mock('node:fs', async (original) => {
@@ -21,7 +21,7 @@ function source(): { directory: string; from: string; to: string } {
   return { directory, from, to };
 }
 
-describe.runIf(HAS_DESCRIPTOR_PATHS)('a reflink', () => {
+describe.runIf(hasLinux('/proc/self/fd'))('a reflink', () => {
   it('has the access of a copy, and not that of its source', () => {
     const { from, to } = source();
     expect(new NodeFs().reflink(from, to, OWNER_ONLY)).toBe(true);

@@ -135,7 +135,9 @@ export function wrongHostHint({ addressingStyle, bucket, endpoint }: S3Settings)
   if (endpoint === undefined) return undefined;
   const { hostname, pathname } = new URL(endpoint);
   if (addressingStyle === 'virtual') {
-    return `Requests go to ${bucket}.${hostname}. Check the bucket and the endpoint, which must not contain the bucket, or use the addressing style path`;
+    const advice =
+      'Check the bucket and the endpoint, which must not contain the bucket, or use the addressing style path';
+    return `Requests go to ${bucket}.${hostname}. ${advice}`;
   }
   if (!hostname.startsWith(`${bucket}.`) && !pathname.split('/').includes(bucket)) return undefined;
   return `The endpoint seems to contain the bucket ${bucket}, which nokv adds to each request: remove it from the endpoint`;

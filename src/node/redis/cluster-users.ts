@@ -73,7 +73,9 @@ export async function openClusterUsers(env: Env, source: UsersSource): Promise<C
   if (denial !== undefined) {
     // The built-in default user has all rights, and the gateway cannot know whether the cluster has closed it.
     throw new NokvError('NOKV_DENIED', 'Cannot serve: the gateway may not read the users of the cluster', {
-      hint: 'Give it the secret or a user with the role admin. With --default-user-only, all clients that have NOKV_REDIS_PASSWORD have all rights',
+      hint:
+        'Give it the secret or a user with the role admin. ' +
+        'With --default-user-only, all clients that have NOKV_REDIS_PASSWORD have all rights',
       cause: denial,
     });
   }
