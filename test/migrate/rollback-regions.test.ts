@@ -32,10 +32,10 @@ async function storeWith(homes: readonly number[], timeOffsetMs = 0): Promise<Si
   return env;
 }
 
-const rollBack = (env: SimEnv): Promise<boolean> =>
+const rollBack = (env: SimEnv, onTimeOffset?: (offsetMs: number) => void): Promise<boolean> =>
   during(
     env,
-    rollBackWorkdir(() => envOn(2, env.fs, env.clock), WORKDIR),
+    rollBackWorkdir(() => envOn(2, env.fs, env.clock), WORKDIR, onTimeOffset),
   );
 
 it.each([
@@ -59,7 +59,8 @@ it('rolls back a store that has all regions', async () => {
 
 it('drops the time offset, which would make the time of a later migration leap', async () => {
   const env = await storeWith([1, 1, 1], 86_400_000);
-  await rollBack(env);
+  await expect(rollBack(env)).rejects.toThrow('rows with a TTL would expire 1 d 0 h too late');
+  await rollBack(env, () => undefined);
   const db = await during(env, openClusterDb(envOn(3, env.fs, env.clock), WORKDIR, {}, [STANDALONE]));
   expect(storedTimeOffset(db)).toBe(0);
 });

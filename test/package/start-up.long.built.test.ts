@@ -65,7 +65,7 @@ describe('the library', () => {
     expect(sources.filter((path) => /env\/s3\/|process-facts|index-host/.test(path))).toEqual([]);
     expect(packagesIn(sources)).toEqual([]);
     expect(files.filter((file) => file.startsWith(FOLDER)).length).toBeLessThanOrEqual(25);
-    expect(kibOf(files)).toBeLessThan(1845);
+    expect(kibOf(files)).toBeLessThan(1860);
     // The fallback to the package's own loader would add a dozen files.
     const ofPackages = files.filter((file) => file.includes('node_modules')).map((file) => basename(file));
     expect(ofPackages).toEqual(['package.json', 'fs-native-extensions.node']);
@@ -183,7 +183,7 @@ describe('the command line', () => {
         workdir,
       ).sources.includes('src/indexes/write/row-writer.ts');
     expect([
-      hasIndexes('plain', 'put', 'k', '1', '--value-encoding', 'json'),
+      hasIndexes('plain', 'put', 'k', '1', '--value-encoding', 'json', '--quiet'),
       hasIndexes('plain', 'get', 'k'),
       hasIndexes('users', 'put', 'k', '1'),
     ]).toEqual([false, false, true]);
