@@ -7,6 +7,7 @@ import { shellWord } from '../base/text/shell-word.js';
 import { REPLICAS } from '../config/topology-file.js';
 import { hasKeyFile } from '../engine/files/key-file-names.js';
 import { CLUSTER, type Mode, PREPARING, SEEDED, STANDALONE } from '../engine/files/mode-file.js';
+import { hasAccessVariable } from '../env/access-variables.js';
 import { createNodeEnv } from '../env/node-env.js';
 
 /** What is known about the store of a workdir. */
@@ -33,10 +34,12 @@ export function nextSteps(
 ): { steps: readonly string[]; next: string } {
   const key = hasKeyFile(createNodeEnv().fs, workdir) ? ' --encryption-key-file KEY_FILE' : '';
   const place = `--workdir ${shellWord(workdir)}${key}`;
-  const join = JOIN + key;
+  // A node with a secret or TLS may have peers on other machines, which --own-user-only would refuse.
+  const access = hasAccessVariable() ? '' : ' --own-user-only';
+  const join = JOIN + key + access;
   // A store with several regions cannot work without PD, which also adds the missing replicas.
   const hasPd = regions > 1;
-  const serve = `nokv serve ${place} --store ${storeId} --addr HOST:PORT${hasPd ? ' --pd PD_HOST:PORT' : ''}`;
+  const serve = `nokv serve ${place} --store ${storeId} --addr HOST:PORT${hasPd ? ' --pd PD_HOST:PORT' : ''}${access}`;
   const expand = `nokv migrate expand --cluster ${address} --store STORE@HOST:PORT --workdir ${shellWord(workdir)}`;
   const replicate = hasPd || replicas >= REPLICAS ? [`nokv regions --cluster ${address}`] : [join, expand];
   const fromSeed = isServed ? replicate : [serve, ...replicate];

@@ -129,7 +129,7 @@ async function add(options: ReplicaChangeOptions, { storeId, address, peerId }: 
     );
   } catch (error) {
     if (error instanceof IoError && error.errno === 'ECONNREFUSED' && error.path === address) {
-      const hint = `Start the store first: nokv serve --workdir NEW_DIR --store ${storeId} --addr ${address} --join`;
+      const hint = `Start the store first: nokv serve --workdir NEW_DIR --store ${storeId} --addr ${address} ${joinFlags(options)}`;
       throw Object.assign(error, { hint });
     }
     // With a wait of 0, the caller did not want to wait for the completion.
@@ -244,7 +244,7 @@ export async function probeJoiningStore(
   const admin = new ClusterAdmin([address], credentialsOf(options));
   const status = await admin.nodeStatus(address).catch((cause: unknown) => {
     const reason = cause instanceof Error ? causeClause(cause.message) : String(cause);
-    const start = `Start one there: nokv serve --workdir DIR --store 2 --addr ${address} --join`;
+    const start = `Start one there: nokv serve --workdir DIR --store 2 --addr ${address} ${joinFlags(options)}`;
     // If a node is listening, the hint of its error is more useful than the advice to start one.
     const isAbsent = cause instanceof IoError && cause.errno === 'ECONNREFUSED';
     const isThere = cause instanceof NokvError && !isAbsent && cause.hint !== '';
@@ -258,11 +258,21 @@ export async function probeJoiningStore(
   if (status.clusterId !== '' && status.clusterId !== clusterId) {
     throw new NokvError('NOKV_REFUSED', `The node at ${address} belongs to a cluster already`, {
       details: { address, clusterId: status.clusterId, storeId: status.storeId },
-      hint: 'Start another one on an empty directory: nokv serve --join',
+      hint: `Start another one on an empty directory: nokv serve ${joinFlags(options)}`,
     });
   }
   if (hasKey() && status.isEncrypted !== true) throw plainStore(status.storeId);
   return { storeId: status.storeId, peerId: 0, address };
+}
+
+export const hasSecretOrTls = (options: Omit<ClusterFlags, 'cluster'>): boolean =>
+  (options.secret ?? options['secret-file'] ?? options['tls-cert']) !== undefined;
+
+/** Returns the flags with which a suggested store joins, so that it is no more open than this command's cluster. */
+function joinFlags(options: ClusterFlags & { readonly allowEverybody?: boolean | undefined }): string {
+  if (options['tls-cert'] !== undefined) return '--join, with the TLS flags and any secret of the cluster';
+  if (hasSecretOrTls(options) || options.user !== undefined) return '--join --secret-file FILE';
+  return options.allowEverybody === true ? '--join --let-everybody-in' : '--join --own-user-only';
 }
 
 const hasKey = (): boolean => (createNodeEnv().keys?.encryptionKey ?? []).length > 0;

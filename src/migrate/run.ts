@@ -28,7 +28,14 @@ import { isPdStore, PD_REGION } from '../rpc/pd-region.js';
 import { beginMigration, joinCluster, mustBeEligible, readClusterRecord } from './begin.js';
 import { checkClaim, claimPd, pdIsTaken } from './claim-pd.js';
 import { hasProvisionalId } from './progress-file.js';
-import { expandTo, mustAllHaveKeys, probeJoiningStore, type ReplicaChangeOptions, type Target } from './replicas.js';
+import {
+  expandTo,
+  hasSecretOrTls,
+  mustAllHaveKeys,
+  probeJoiningStore,
+  type ReplicaChangeOptions,
+  type Target,
+} from './replicas.js';
 
 export interface RunOptions extends Omit<ClusterFlags, 'cluster'> {
   readonly workdir: string;
@@ -266,7 +273,6 @@ export async function runOnto(
       keyFile: options['tls-key'],
       caFile: options['tls-ca'],
       allowEverybody,
-      isOwnUserOnly: isOwnUserOnly(options),
     }),
   );
   // Clients may be connected by now, so the node keeps running even if a store does not receive its replica.
@@ -283,10 +289,16 @@ export async function runOnto(
   return { node, migrated: { workdir, cluster_id: clusterId, stores, steps: steps.done, missing } };
 }
 
-/** True if the node of `runOnto` has no other protection, and so serves only the user of this process and root. */
-export function isOwnUserOnly(options: RunOptions): boolean {
-  const protection = options.secret ?? options['secret-file'] ?? options['tls-cert'];
-  return options.allowEverybody !== true && protection === undefined;
+/**
+ * A store does not report whether it runs with --own-user-only, so one without a secret or TLS may serve every user.
+ * @throws NokvError NOKV_INVALID
+ */
+function mustBeProtected(options: RunOptions): void {
+  if (options.allowEverybody === true || hasSecretOrTls(options)) return;
+  const message = 'Cannot migrate to --nodes without a secret or TLS: other users could read and change the rows there';
+  throw new NokvError('NOKV_INVALID', message, {
+    hint: 'Give the secret of the cluster to all nodes and to this command with --secret-file, or accept that with --let-everybody-in. Without --nodes, the command starts a local cluster that serves only your user',
+  });
 }
 
 /**
@@ -338,7 +350,8 @@ function pdFlagsOf(options: RunOptions): ClusterFlags | undefined {
 
 /**
  * Checks PD and the targets. `ownClusterId` is the id in a workdir that is migrated already. The result has no cluster
- * id if neither the workdir nor PD has one. @throws as `checkPd`, `findTargets` and `waitForReports`
+ * id if neither the workdir nor PD has one.
+ * @throws as `mustBeProtected`, `checkPd`, `findTargets` and `waitForReports`
  */
 async function findCluster(
   options: RunOptions,
@@ -346,6 +359,7 @@ async function findCluster(
   addresses: readonly string[],
   ownClusterId: string | undefined,
 ): Promise<{ targets: readonly Target[]; clusterId: string | undefined }> {
+  if (addresses.length > 0) mustBeProtected(options);
   const pd = pdFlagsOf(options);
   const clusterId = pd === undefined ? ownClusterId : await checkPd(pd, options, ownClusterId);
   const targets = await findTargets(options, own, addresses, clusterId);

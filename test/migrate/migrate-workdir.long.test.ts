@@ -46,7 +46,7 @@ describe('a migrated workdir', () => {
     expect(readMode(env.fs, WORKDIR)).toEqual({ mode: 'seeded', ...MEMBER });
     expect(await contentIn(again(env))).toEqual(content);
     await expect(openDb(again(env), WORKDIR)).rejects.toThrow(
-      'it is in mode "seeded"; go on with "nokv serve --workdir /db --store 3"',
+      'it is in mode "seeded"; go on with "nokv serve --workdir /db --store 3 --own-user-only"',
     );
     expect(await migrate(env)).toBe(false);
   });

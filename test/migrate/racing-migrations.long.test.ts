@@ -38,6 +38,7 @@ it('only one migration gets PD, also if it ends before it serves, and the other 
   const optionsOf = (i: number, endsAt = ''): RunOptions => ({
     workdir: workdirOf(i),
     recovers: false,
+    allowEverybody: true,
     secret: undefined,
     'secret-file': undefined,
     'tls-ca': undefined,

@@ -85,7 +85,7 @@ export default class MigrateRun extends CopyingCommand<typeof MigrateRun> {
   override async run(): Promise<Migrated | object | undefined> {
     const { flags, signal } = this;
     const { bin } = this.config;
-    const { runHere, runOnto, dryRun, isOwnUserOnly } = await import('../../migrate/run.js');
+    const { runHere, runOnto, dryRun } = await import('../../migrate/run.js');
     const options: RunOptions = {
       ...flags,
       recovers: flags.recover,
@@ -97,7 +97,7 @@ export default class MigrateRun extends CopyingCommand<typeof MigrateRun> {
     };
     const nodes = listOf(flags.nodes) ?? [];
     if (nodes.length === 0) refuseSecret(flags);
-    const isPrivate = nodes.length === 0 ? !flags['let-everybody-in'] : isOwnUserOnly(options);
+    const isPrivate = nodes.length === 0 && !flags['let-everybody-in'];
     const { exposureWarning } = await import('../../playground/open-file.js');
     const warning = isPrivate ? await exposureWarning() : undefined;
     if (warning !== undefined) this.caution(warning);
@@ -111,7 +111,7 @@ export default class MigrateRun extends CopyingCommand<typeof MigrateRun> {
       const [first] = migrated.stores;
       const place = `--workdir ${shellWord(migrated.workdir)} --store ${first?.store_id} --addr ${flags.addr}`;
       const pd = options.pdNodes === undefined ? '' : ` --pd ${shellWord(options.pdNodes.join(','))}`;
-      const open = flags['let-everybody-in'] ? ' --let-everybody-in' : isPrivate ? ' --own-user-only' : '';
+      const open = flags['let-everybody-in'] ? ' --let-everybody-in' : '';
       const keyFile = flags['encryption-key-file'];
       const key = keyFile === undefined ? '' : ` --encryption-key-file ${shellWord(keyFile)}`;
       const start = `${bin} serve ${place}${pd}${accessArguments(flags)}${key}${open}`;

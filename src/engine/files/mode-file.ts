@@ -115,5 +115,5 @@ function nextCommand(workdir: string, { mode, storeId }: Mode, supported: readon
   if (mode === STANDALONE) return `nokv migrate plan ${place}`;
   if (mode === PREPARING) return `nokv migrate status ${place}`;
   if (!MEMBER_MODES.includes(mode) || !supported.includes(STANDALONE)) return '';
-  return `nokv serve ${place} --store ${storeId ?? 1}`;
+  return `nokv serve ${place} --store ${storeId ?? 1} --own-user-only`;
 }

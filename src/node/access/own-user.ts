@@ -35,7 +35,8 @@ export async function ownUserCheck(env: Pick<Env, 'net' | 'log' | 'clock'>): Pro
 function refusalOf({ ownUid }: SocketOwners, uid: number | undefined): NokvError {
   const rule = `Cannot connect: the node serves only its own user (uid ${ownUid}) and root`;
   const hint =
-    'Run the client as that user, or stop the nodes and repeat "nokv cluster up" or "nokv migrate run" with --let-everybody-in';
+    'Run the client as that user, or stop the nodes and repeat "nokv cluster up" or "nokv migrate run" with --let-everybody-in. ' +
+    'To serve other machines, start the node with a secret instead of --own-user-only';
   return uid === undefined
     ? new NokvError('NOKV_BUSY', `${rule}, and has not found the user of this connection`, { hint, retryable: true })
     : new NokvError('NOKV_REFUSED', `${rule}, not uid ${uid}`, { hint });

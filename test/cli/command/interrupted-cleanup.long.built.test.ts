@@ -46,7 +46,7 @@ describe.runIf(hasPosix('signals'))('while a node hangs', () => {
     const [first = '', second = ''] = await addresses(2);
     const place = ['--workdir', join(base, 'second'), '--store', '2', '--addr', second];
     const receiver = await serve(...place, '--join');
-    const flags = ['--workdir', workdir, '--addr', first, '--nodes', second];
+    const flags = ['--workdir', workdir, '--addr', first, '--nodes', second, '--let-everybody-in'];
     const migrating = await new NokvProcess(['migrate', 'run', ...flags]).printed('serve it');
     receiver.child.kill('SIGSTOP');
     await migrating.printed('copy it to store 2');

@@ -33,6 +33,7 @@ it('a migration onto running nodes adds PD', async () => {
     second,
     '--pd-nodes',
     pdNodes,
+    '--let-everybody-in',
   ];
   expect(nokv(migrate(workdir, pd)).stderr).toContain(`No PD member runs at ${pd}`);
 

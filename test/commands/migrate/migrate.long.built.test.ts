@@ -113,7 +113,9 @@ describe('nokv migrate', () => {
     await follow(nextOf('status'));
     // Scripts fill in this released placeholder.
     expect(done('migrate', 'status', '-w', path)).toContain(' --store STORE@HOST:PORT ');
-    expect(nokv(nextOf('status', 2)[0] ?? []).stderr).toContain(`--store 2 --addr ${addresses[1]} --join`);
+    expect(nokv(nextOf('status', 2)[0] ?? []).stderr).toContain(
+      `--store 2 --addr ${addresses[1]} --join --own-user-only`,
+    );
     for (const store of [2, 3]) await follow(nextOf('report', store));
     expect(servers).toHaveLength(3);
     expect(done('get', 'a', '--cluster', third)).toBe('old');
@@ -129,7 +131,7 @@ describe('nokv migrate', () => {
   it('does not begin what it cannot finish', () => {
     const elsewhere = join(base, 'other');
     done('put', 'a', '1', '--create', '-w', elsewhere);
-    const run = nokv(['migrate', 'run', '-w', elsewhere, '--nodes', '127.0.0.1:9']);
+    const run = nokv(['migrate', 'run', '-w', elsewhere, '--nodes', '127.0.0.1:9', '--let-everybody-in']);
     expect(run.status).toBe(2);
     expect(run.stderr).toContain('No node waits at 127.0.0.1:9');
     expect(done('get', 'a', '-w', elsewhere)).toBe('1');

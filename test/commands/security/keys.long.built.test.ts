@@ -177,7 +177,9 @@ describe('a key', () => {
     await start(`serve --workdir onto-2 --store 2 --addr ${named} --join --pd ${pd} --cluster-id onto ${key}`);
     await start(`serve --workdir onto-3 --store 3 --addr ${other} --join --pd ${pd} --cluster-id onto`);
     await expect.poll(() => run(`stores --cluster ${pd}`).stdout).toContain(other);
-    const refused = run(`migrate run --workdir onto --addr ${own} --nodes ${named} --pd-nodes ${pd} ${key}`);
+    const refused = run(
+      `migrate run --workdir onto --addr ${own} --nodes ${named} --pd-nodes ${pd} ${key} --let-everybody-in`,
+    );
     expect(refused.stderr).toContain('Cannot copy encrypted rows to store 3');
     expect(outputOf(run(`get k --workdir onto ${key}`))).toBe('v');
   });
