@@ -18,6 +18,8 @@ import { hex32 } from '../../base/text/hex.js';
 export const LOG_FOLDER = 'log/';
 /** A folder fits into one page of an S3 listing, which has 1,000 names. */
 export const FOLDER_CHUNKS = 900; // on disk, frozen
+/** The floor of a chain that is being removed. */
+export const ABOVE_ALL = Number.MAX_SAFE_INTEGER;
 
 export const padded = (number: number): string => String(number).padStart(10, '0');
 export const folderOf = (number: number): number => Math.floor(number / FOLDER_CHUNKS);

@@ -5,7 +5,7 @@ import { isForbidden } from '../../base/files/file-access.js';
 import { timeText } from '../../base/text/time-text.js';
 import type { CoveredWindow } from './coverage.js';
 import type { TargetInventory } from './inventory.js';
-import { unreadableLogAdvice } from './unreadable-log.js';
+import { isLostChain, unreadableLogAdvice } from './unreadable-log.js';
 
 const WINDOWS_SHOWN = 5;
 const OTHERWISE = 'Until then, you can restore a covered time, or a full backup by its id';
@@ -29,7 +29,8 @@ export function notCovered(
       : 'Choose a time that "nokv backup list" shows as covered, or restore a full backup by its id';
   if (damage === undefined) return new NokvError('NOKV_NOT_FOUND', message, { hint, details });
   return new NokvError('NOKV_CORRUPTION', `${message}. ${damage.message}`, {
-    hint: unreadableChains.includes(damage) ? `${unreadableLogAdvice(damage)}. ${OTHERWISE}` : hint,
+    hint:
+      unreadableChains.includes(damage) || isLostChain(damage) ? `${unreadableLogAdvice(damage)}. ${OTHERWISE}` : hint,
     details,
     cause: damage,
   });

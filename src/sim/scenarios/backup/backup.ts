@@ -16,6 +16,7 @@ import type { Scenario, SeedOptions, SimRun } from '../../run.js';
 import { Violation } from '../../violation.js';
 import { startReshaping } from '../../workloads/splitter.js';
 import { BackupHost, CLOCK_SLACK_MS, TARGET } from './backup-host.js';
+import { isIntact } from './intact-target.js';
 import { type TimeRange, Receipts } from './receipts.js';
 import { auditReplays } from './replay-audit.js';
 import { drawDeath, restoreCluster, restoreWorkdir, startCluster, STEP_MS_MAX } from './restores.js';
@@ -121,7 +122,7 @@ export async function checkTarget(run: SimRun, host: BackupHost): Promise<readon
   }));
   const windows = log?.windows ?? [];
   const missing = [...host.backups.keys()].filter((id) => !report.backups.includes(id));
-  if (report.isSound && missing.length === 0 && windows.some(({ toMs }) => toMs >= host.checkpointMs)) return windows;
+  if (isIntact(report) && missing.length === 0 && windows.some(({ toMs }) => toMs >= host.checkpointMs)) return windows;
   const found = JSON.stringify({ missing, checkpointMs: host.checkpointMs, report });
   throw new Violation('restored-whole', `the target is not what its writers reported: ${found}`);
 }

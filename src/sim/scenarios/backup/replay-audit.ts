@@ -8,6 +8,7 @@ import { ENGINE } from '../../nodes/workdir.js';
 import type { SimRun } from '../../run.js';
 import { Violation } from '../../violation.js';
 import { TARGET } from './backup-host.js';
+import { isIntact } from './intact-target.js';
 
 /**
  * A gap may leave a seed without a stretch. The scenarios therefore require `replays` only of a series of
@@ -21,7 +22,7 @@ export async function auditReplays({ world, counts }: SimRun, env: Env): Promise
     throw error;
   });
   counts.replays += report?.replay?.stretches.length ?? 0;
-  if (report === undefined || report.isSound) return;
+  if (report === undefined || isIntact(report)) return;
   const text = JSON.stringify(report, (_, value: unknown) =>
     value instanceof Uint8Array ? readableKey(value) : value,
   );

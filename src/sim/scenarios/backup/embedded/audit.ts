@@ -23,6 +23,7 @@ import { Violation } from '../../../violation.js';
 import { type FoundRows, scanRows } from '../../../workloads/values.js';
 import type { Machine } from '../../../world/machine.js';
 import { CLOCK_SLACK_MS, TARGET } from '../backup-host.js';
+import { isIntact } from '../intact-target.js';
 import { auditReplays } from '../replay-audit.js';
 import { STEP_MS_MAX } from '../restores.js';
 import type { Timeline } from './timeline.js';
@@ -133,7 +134,7 @@ export class TimelineAudit {
   verify(disk: MemFs): Promise<void> {
     return this.#onCopy(disk, async (env) => {
       const report = await verifyWith(env, TARGET, { maxLagMs: Infinity });
-      if (!report.isSound) throw wrong(`the target is not sound: ${JSON.stringify(report)}`);
+      if (!isIntact(report)) throw wrong(`the target is not sound: ${JSON.stringify(report)}`);
     });
   }
 
