@@ -171,10 +171,12 @@ describe('a restore into a cluster', () => {
     const records = Array.from({ length: 1001 }, (_, i) => recordKeyOf(collectionPrefix(new Uint8Array(0), `c${i}`)));
     const keys = [...records, last];
     await world.settled(db.batch(keys.map((key) => ({ type: 'put', key, value: '{}', ...inLock }))));
-    await expect(operator.restore()).rejects.toThrow('it is not empty');
+    await expect(operator.restore({ choose: 1 })).rejects.toThrow('it is not empty');
     expect(await operator.lines()).toHaveLength(keys.length);
+    expect(await world.settled(store.get('choice'))).toBeUndefined();
     await world.settled(db.del(last, inLock));
-    await operator.restore();
+    await operator.restore({ choose: 1 });
+    expect(await world.settled(store.get('choice'))).toBeDefined();
     expect(await operator.lines()).toEqual(rows.map(lineOf));
   });
 

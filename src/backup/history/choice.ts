@@ -31,6 +31,11 @@ export function choiceOf(
   };
 }
 
+/** Returns the flags that restore the selected state without recording a choice at once. */
+export function flagsOfChoice({ backup, chain }: Pick<Choice, 'backup' | 'chain'>): string {
+  return `--id ${backup}${chain === undefined ? '' : ' --at latest'}`;
+}
+
 /** Returns the backup with the highest id, because a wrong clock may have dated the others. */
 export function newestOf(backups: readonly FullBackup[]): FullBackup | undefined {
   return backups.toSorted((a, b) => a.id - b.id).at(-1);

@@ -17,7 +17,7 @@ import { hidingChainOf } from '../log/unreadable-log.js';
 import { backupIds } from '../target/target.js';
 import { ifReadable } from './chain-origin.js';
 import type { Choice } from './choice-record.js';
-import { chainsLeftBy, isBackupGivenUp, newestOf, readChoice } from './choice.js';
+import { chainsLeftBy, flagsOfChoice, isBackupGivenUp, newestOf, readChoice } from './choice.js';
 import { isOfRestore } from './fork-point.js';
 import { type HistoryEnd, listStates } from './history-end.js';
 import { rivalsOf } from './rivals.js';
@@ -37,15 +37,16 @@ export interface Latest {
  * store
  */
 export async function latestOf(inventory: TargetInventory): Promise<Latest | undefined> {
-  const { states, lastChain } = await historiesOf(inventory, await readChoice(inventory.store, inventory.signal));
+  const choice = await readChoice(inventory.store, inventory.signal);
+  const { states, lastChain } = await historiesOf(inventory, choice);
   const [state] = states;
   if (state === undefined) return undefined;
-  if (states.length > 1) throw severalHistories(inventory.store.location, states);
+  if (states.length > 1) throw severalHistories(inventory.store.location, states, choice);
   return { state, warning: await unreachableWarning(state, lastChain) };
 }
 
 /**
- * Refuses to repeat the recorded choice of backup `id` once the target has gone on from that state. A command from a
+ * Refuses to repeat the recorded choice of backup `id` once another history has a later state. A command from a
  * shell's history, or a variable that is still set, would otherwise give up all changes since the first choice.
  * `chain` continues that backup.
  * @throws (rejects) NokvError NOKV_INVALID, NOKV_CORRUPTION; the errors of the store
@@ -57,31 +58,33 @@ export async function mustNotChooseAgain(
 ): Promise<void> {
   const { store, signal } = inventory;
   const choice = await readChoice(store, signal);
-  if (choice?.isWhole !== true || choice.backup !== id) return;
+  if (!isChosen(choice, id)) return;
   const { states } = await historiesOf(inventory, choice);
-  if (states.some((one) => one.chain?.id === chain && (chain !== undefined || one.backup.id === id))) return;
+  if (states.every((one) => one.chain?.id === chain && (chain !== undefined || one.backup.id === id))) return;
   throw new NokvError(
     'NOKV_INVALID',
     `Cannot choose backup ${id} in ${store.location}: it was already chosen, and the target has a later state`,
     {
       hint:
         'Leave out --choose, or unset NOKV_RESTORE_CHOOSE, to restore the latest state. To return to the earlier state, give ' +
-        `--id ${id}${chain === undefined ? '' : ' --at latest'}`,
+        flagsOfChoice({ backup: id, chain }),
       details: { directory: store.location, id },
     },
   );
 }
 
+const isChosen = (choice: Choice | undefined, id: number): boolean => choice?.isWhole === true && choice.backup === id;
+
 /**
- * Returns the ids of the full backups that a restore of the latest state offers as choices, or none if it does not
- * refuse to choose. Damage that hides the latest state gives none too.
+ * Returns the id of the full backup that a restore of the latest state reads, or the ids between which it refuses to
+ * choose. Damage that hides the latest state gives none.
  * @throws (rejects) the errors of the store that a retry may cure
  */
-export async function undecidedIds(store: ObjectStore, signal: AbortSignal | undefined): Promise<number[]> {
+export async function latestIds(store: ObjectStore, signal: AbortSignal | undefined): Promise<number[]> {
   const read = async (): Promise<Histories> =>
     historiesOf(await readInventory(store, signal), await readChoice(store, signal));
   const states = (await ifReadable(read(), signal))?.states ?? [];
-  return states.length > 1 ? states.map(({ backup }) => backup.id) : [];
+  return states.map(({ backup }) => backup.id);
 }
 
 interface Histories {
@@ -174,8 +177,11 @@ async function mustHideNoBackup(inventory: TargetInventory, newestId: number): P
   if (hidden.some((id) => id > newestId)) throw problem;
 }
 
-function severalHistories(location: string, states: readonly HistoryEnd[]): NokvError {
-  const choices = listStates(states, ({ backup }) => `--choose ${backup.id}`);
+function severalHistories(location: string, states: readonly HistoryEnd[], choice: Choice | undefined): NokvError {
+  // `mustNotChooseAgain` would refuse the recorded choice.
+  const choices = listStates(states, ({ backup: { id }, chain }) =>
+    isChosen(choice, id) ? flagsOfChoice({ backup: id, chain: chain?.id }) : `--choose ${id}`,
+  );
   return new NokvError(
     'NOKV_INVALID',
     `Cannot restore the latest state: ${location} has several histories, and the newest one lacks changes of another: ${choices}`,

@@ -1,12 +1,13 @@
 /** A restore refuses to choose between histories, its list leads to each of them, and a choice ends the refusal. */
 
 import { describe, expect, it } from 'vitest';
+import { FILES_FOLDER } from '../../../src/backup/format.js';
 import { describeWith } from '../../../src/backup/list-backups.js';
 import { openChains } from '../../../src/backup/log/chain.js';
 import { removeDirectorySteps } from '../../../src/backup/restore/restore-directory.js';
 import { openTarget } from '../../../src/backup/target/target.js';
 import { runBlocking } from '../../../src/base/files/sync-steps.js';
-import { createFile } from '../../support/files.js';
+import { createFile, overwrite } from '../../support/files.js';
 import { DAY_MS, LATEST, Site, TARGET } from './site-fixture.js';
 
 describe('a restore to a time', () => {
@@ -230,7 +231,47 @@ describe('the latest state of two histories', () => {
     expect(await site.answers({})).toEqual(['a b']);
     await site.run('/copy', 'y');
     expect(await site.answers({})).toEqual(['refused', 'a b', 'a x y']);
-    expect(await site.answers({ choose: 1 })).toEqual(['a b']);
+  });
+
+  it('is not chosen by a stale choice once the history that was given up has gone on', async () => {
+    const site = await forked();
+    await site.restore({ choose: 1 });
+    await site.run('/copy', 'y');
+    await expect(site.restore({ choose: 1 })).rejects.toThrow(/already chosen, and the target has a later state/);
+    await expect(site.restore({})).rejects.toThrow(/\(--id 1 --at latest\).*\(--choose 2\)/);
+    await site.restore({ id: 1, at: 'latest' }, '/new');
+    await site.run('/new', 'z');
+    expect(await site.answers({})).toEqual(['a b z']);
+  });
+
+  it('is not chosen by a restore that is refused', async () => {
+    const site = await forked();
+    await expect(site.restore({ choose: 1 }, '/copy')).rejects.toThrow('it is not empty');
+    expect(await site.answers({})).toEqual(['refused', 'a b', 'a x']);
+  });
+
+  it('is chosen by a restore that finds its state in place', async () => {
+    const site = await forked();
+    await site.restore({ id: 1, at: 'latest' }, '/new');
+    await site.restore({ choose: 1 }, '/new');
+    expect(await site.answers({})).toEqual(['a b']);
+  });
+
+  it('keeps an intact backup in a prune if the chosen one is corrupt', async () => {
+    const site = new Site();
+    await site.backUp('/db', 'a');
+    site.copy('/db', '/saved');
+    const files = `${TARGET}/${FILES_FOLDER}`;
+    const ofFirst = site.env.fs.list(files);
+    await site.backUp('/db', 'b', 'c');
+    const ofChosen = site.env.fs.list(files).filter((name) => !ofFirst.includes(name));
+    runBlocking(removeDirectorySteps(site.env.fs, '/db'));
+    site.copy('/saved', '/db');
+    await site.backUp('/db', 'x');
+    await site.restore({ choose: 2 });
+    for (const name of ofChosen) overwrite(site.env.fs, files + name, 0, Buffer.from('junk'));
+    expect(await site.prune(1)).toMatchObject({ removed: [], damaged: [2] });
+    expect(await site.answers({ id: 1 })).toEqual(['a']);
   });
 
   it('is refused again if the choice is corrupt', async () => {

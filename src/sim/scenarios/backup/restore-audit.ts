@@ -11,6 +11,7 @@ import {
   chooseRequested,
   chooseSource,
   type ChosenBackup,
+  recordChosen,
   type RestoreChoice,
 } from '../../../backup/restore/restore-source.js';
 import { openTarget } from '../../../backup/target/target.js';
@@ -91,7 +92,8 @@ export class RestoreAudit {
         if (!chains.some(({ endReason }) => endReason?.includes(GONE_BACK) === true)) {
           throw new Violation('restored-whole', '"latest" is refused, although the cluster has lost no logged write');
         }
-        await chooseRequested(env, store, { choose: (await planRestoreAt(store, 'latest')).backupId });
+        const { backupId } = await planRestoreAt(store, 'latest');
+        await recordChosen(await chooseRequested(env, store, { choose: backupId }));
       });
     }
     return this.#restore({});

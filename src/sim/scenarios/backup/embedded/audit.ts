@@ -7,7 +7,7 @@
 import { describeWith } from '../../../../backup/list-backups.js';
 import { openChains } from '../../../../backup/log/chain.js';
 import type { RestoredBackup } from '../../../../backup/restore/restore-result.js';
-import { chooseRequested, type RestoreChoice } from '../../../../backup/restore/restore-source.js';
+import { chooseRequested, recordChosen, type RestoreChoice } from '../../../../backup/restore/restore-source.js';
 import { restoreWith } from '../../../../backup/restore/restore-workdir.js';
 import { openTarget } from '../../../../backup/target/target.js';
 import { verifyWith } from '../../../../backup/verify-backups.js';
@@ -53,7 +53,8 @@ export async function restoreOrChoose(
     if (typeof choices !== 'string' || !mayHaveForked || losses === 0) throw error;
     // The choice between a database and the cluster that it was migrated to would give up the later one.
     if (String(error).includes('of cluster')) throw error;
-    await chooseRequested(env, await openTarget(env, TARGET), { choose: Number.parseInt(choices, 10) });
+    const store = await openTarget(env, TARGET);
+    await recordChosen(await chooseRequested(env, store, { choose: Number.parseInt(choices, 10) }));
     return restore();
   });
 }
