@@ -3,7 +3,7 @@ import { BaseCommand } from '../cli/command/base-command.js';
 import { formatFor, viewFlags } from '../cli/flags/app-flags.js';
 import { targetFlags } from '../cli/flags/common-flags.js';
 import { filterFlags } from '../cli/flags/filter-flags.js';
-import { rangeOfFlags, rangeFlags } from '../cli/flags/range-flags.js';
+import { rangeOfFlags, rangeFlags, refuseInvertedRange } from '../cli/flags/range-flags.js';
 import { readTimeFlag } from '../cli/flags/time-flag.js';
 import { collectionNotes, hideCollections } from '../transfer/app-data/collection-notes.js';
 import { openAppView } from '../transfer/app-data/open-view.js';
@@ -44,6 +44,7 @@ export default class Count extends BaseCommand<typeof Count> {
       const flags = await withEncodings(store, this.flags);
       const view = await openAppView(flags);
       const range = rangeOfFlags(flags, formatFor('key', flags['key-format'], view.isKeyJson));
+      await refuseInvertedRange(range, flags);
       const matches = viewFilter(flags);
       const hidden = await hideCollections(store, flags, range);
       await this.withProgress({ label: matches ? 'Searching' : 'Counting', format }, async (update) => {

@@ -112,7 +112,7 @@ export default class Del extends BaseCommand<typeof Del> {
     const isKeyJson = codec.isKeyJson === true;
     const format = formatFor('key', flags['key-format'], isKeyJson);
     if (flags.prefix !== undefined) {
-      const prefix = parseBound(flags.prefix, format);
+      const prefix = parseBound(flags.prefix, format, 'Nothing was deleted. Give a --prefix of at least one byte');
       return { keys: [prefix], stored: [codec.storedRange({ prefix }).prefix], isKeyJson };
     }
     const keys = (this.args.keys ?? []).map((key) => parseKey(key, format));
@@ -156,7 +156,7 @@ export default class Del extends BaseCommand<typeof Del> {
       const flags = await withEncodings(store, this.flags);
       warnIfDenied(flags, (text) => this.caution(text));
       const [prefix] = (await this.#selection(flags)).stored as [Uint8Array];
-      if (flags.prefix !== '') await mustKnowEncodings(store, flags, 'delete', 'keys');
+      await mustKnowEncodings(store, flags, 'delete', 'keys');
       let rows = 0;
       const dropped: KeyOwner[] = [];
       const range = { prefix, columnFamily: flags['column-family'], keysOnly: true };

@@ -7,7 +7,7 @@ import { BaseCommand } from '../cli/command/base-command.js';
 import { formatFor, jsonEncodingsOf, viewFlags } from '../cli/flags/app-flags.js';
 import { keepDoubtfulFlag, targetFlags } from '../cli/flags/common-flags.js';
 import { toggle } from '../cli/flags/flag-builders.js';
-import { type FlagRange, rangeOfFlags, rangeFlags } from '../cli/flags/range-flags.js';
+import { type FlagRange, rangeOfFlags, rangeFlags, refuseInvertedRange } from '../cli/flags/range-flags.js';
 import { rateLimitFlag } from '../cli/flags/rate-flag.js';
 import { readTimeFlag } from '../cli/flags/time-flag.js';
 import { commitExport } from '../cli/io/export-checksum.js';
@@ -117,6 +117,7 @@ export default class Export extends BaseCommand<typeof Export> {
     const source = await openSnapshot(this.flags);
     try {
       const { range, stored } = await this.#select(await this.#withEncodings(source));
+      await refuseInvertedRange(range, this.#known);
       const view = this.#view;
       const read = (): RowPages =>
         view.isPlain ? this.#completed(exportedPages(source, range), source) : view.scan(source, range);
@@ -169,13 +170,13 @@ export default class Export extends BaseCommand<typeof Export> {
   }
 
   /**
-   * Returns the collections that the flags leave out, as fields for --json. With --limit, a part is expected.
+   * Returns the collections that the flags leave out, as fields for --json.
    * @throws (rejects) NokvError NOKV_INVALID if the user has not excluded them
    */
   async #checkOmissions(source: ScanSource, range: FlagRange): Promise<object> {
     const omitted = await exportOmissions(source, this.#known, range);
     if (omitted === undefined) return {};
-    if (!this.flags['skip-collections'] && range.limit === undefined) {
+    if (!this.flags['skip-collections']) {
       throw new NokvError('NOKV_INVALID', `Cannot export with these flags: they leave out ${omitted.what}`, {
         hint:
           'To export everything, omit --collection, --key-encoding and --value-encoding, and unset their NOKV_ variables. ' +
@@ -235,6 +236,7 @@ export default class Export extends BaseCommand<typeof Export> {
     }
     const flags = await this.#salvagedFlags();
     const { range, stored } = await this.#select(flags);
+    await refuseInvertedRange(range, flags);
     const omitted = await this.#checkSalvage(range);
     const codec = await openRowCodec(flags);
     const isKeeping = flags['keep-doubtful'];

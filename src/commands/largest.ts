@@ -2,7 +2,7 @@ import { integer } from '@oclif/core/flags';
 import { formatBytes, formatCount, formatCountOf, formatPercent } from '../base/text/units.js';
 import { InspectingCommand } from '../cli/command/inspecting-command.js';
 import { workdirFlag } from '../cli/flags/common-flags.js';
-import { rangeOfFlags, rangeFlags } from '../cli/flags/range-flags.js';
+import { rangeOfFlags, rangeFlags, refuseInvertedRange } from '../cli/flags/range-flags.js';
 import { formatKey } from '../cli/format/key-format.js';
 import { right, shortened } from '../cli/format/table.js';
 import { type Db, openDb } from '../engine/db.js';
@@ -51,11 +51,13 @@ export default class Largest extends InspectingCommand<typeof Largest> {
     return found;
   }
 
-  #find(db: Db): Promise<Found> {
+  async #find(db: Db): Promise<Found> {
     const { flags } = this;
+    const range = rangeOfFlags({ ...flags, limit: undefined });
+    await refuseInvertedRange(range);
     const format = (rows: number): string => formatCountOf(rows, 'row');
     return this.withProgress({ label: 'Measuring', format }, (update) =>
-      findLargest(db, rangeOfFlags({ ...flags, limit: undefined }), {
+      findLargest(db, range, {
         count: flags.limit,
         depth: flags.depth,
         onProgress: (rows) => {

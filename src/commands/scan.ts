@@ -2,7 +2,7 @@ import { ListingCommand } from '../cli/command/listing-command.js';
 import { formatsFor, viewFlags } from '../cli/flags/app-flags.js';
 import { targetFlags, valueFormatFlag } from '../cli/flags/common-flags.js';
 import { filterFlags } from '../cli/flags/filter-flags.js';
-import { rangeOfFlags, listingFlags, rangeFlags } from '../cli/flags/range-flags.js';
+import { rangeOfFlags, listingFlags, rangeFlags, refuseInvertedRange } from '../cli/flags/range-flags.js';
 import { readTimeFlag } from '../cli/flags/time-flag.js';
 import { collectionNotes, hideCollections } from '../transfer/app-data/collection-notes.js';
 import { openAppView } from '../transfer/app-data/open-view.js';
@@ -52,6 +52,7 @@ export default class Scan extends ListingCommand<typeof Scan> {
         reverse: flags.reverse,
         keysOnly: flags['keys-only'],
       };
+      await refuseInvertedRange(range, flags);
       // `nokv import` reads the JSON lines, so a copy that is made with them must not lack the collections.
       const hidden = this.jsonEnabled() ? undefined : await hideCollections(store, flags, range);
       const pages = searchView(view, store, { ...range, ...hidden?.bound }, search);

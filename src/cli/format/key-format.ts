@@ -101,12 +101,14 @@ export function parseKey(text: string, format: TextFormat): Uint8Array {
 /**
  * Parses a range bound or a prefix. An empty one is rejected, because it usually comes from an unset shell variable.
  */
-export function parseBound(text: string, format: TextFormat): Uint8Array {
+export function parseBound(
+  text: string,
+  format: TextFormat,
+  hint = 'Give at least one byte, or omit the flag to select all keys',
+): Uint8Array {
   const key = parseKey(text, format);
   if (text !== '') return key;
-  throw new NokvError('NOKV_INVALID', 'Cannot use key: it is empty', {
-    hint: 'Give at least one byte, or omit the flag to select all keys',
-  });
+  throw new NokvError('NOKV_INVALID', 'Cannot use key: it is empty', { hint });
 }
 
 /** Parses text that the user typed into bytes. @throws NokvError NOKV_INVALID if the text does not match the format */

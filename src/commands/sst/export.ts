@@ -5,7 +5,7 @@ import { runSliced } from '../../base/time/sliced-work.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
 import { bytesFlag, workdirFlag } from '../../cli/flags/common-flags.js';
 import { toggle } from '../../cli/flags/flag-builders.js';
-import { rangeOfFlags, rangeFlags } from '../../cli/flags/range-flags.js';
+import { rangeOfFlags, rangeFlags, refuseInvertedRange } from '../../cli/flags/range-flags.js';
 import { tableLines } from '../../cli/format/table.js';
 import { BUILT_COLUMNS, builtRow, reportedBuild, type ReportedBuild } from '../../cli/reports/built-tables.js';
 import { type BuiltTable, open } from '../../index.js';
@@ -76,6 +76,7 @@ export default class SstExport extends BaseCommand<typeof SstExport> {
     const { flags, signal } = this;
     const { name } = flags;
     const range = rangeOfFlags({ ...flags, limit: undefined });
+    await refuseInvertedRange(range);
     const { checkTableExport } = await import('../../transfer/check-table-export.js');
     await runSliced(checkTableExport(db, range), { nextTurn: () => setImmediate() }, { signal });
     let entries = 0;

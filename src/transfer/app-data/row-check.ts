@@ -200,12 +200,25 @@ export class RowCheck {
     const verdict = this.#judgeFields(changes);
     if (verdict !== undefined || isReplacing) return verdict;
     const erased = droppedPaths([], before, isPlainObject(after) ? after : {});
-    if (erased.length === 0) return undefined;
+    if (erased.length === 0) return this.#judgeEmptyCells(changes);
     const merge =
       flags.collection === undefined ? `Add the ${header.length > 0 ? 'columns' : 'fields'}` : 'Give --merge';
     return {
       problem: `it would erase the stored ${erased.length > 1 ? 'fields' : 'field'} ${listedNames(erased)}`,
       fix: `${merge} to keep the stored fields, or give --replace to replace whole rows`,
+    };
+  }
+
+  /** An empty cell may mean "unknown" or "unchanged", whereas a line of JSON states its null. */
+  #judgeEmptyCells(changes: readonly Change[]): Verdict {
+    const { flags, header } = this.#rules;
+    if (header.length === 0 || this.#allows('blanks')) return undefined;
+    const blanked = changes.find(({ before, after }) => isBlank(after) && !isBlank(before));
+    if (blanked === undefined) return undefined;
+    const keep = flags.collection === undefined ? 'Fill in the cells' : 'Give --merge and --omit-empty';
+    return {
+      problem: `it would blank the stored value of ${shown(blanked.path.join('.'))}`,
+      fix: `${keep} to keep such values, or give --replace to replace whole rows`,
     };
   }
 

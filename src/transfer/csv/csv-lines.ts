@@ -52,7 +52,7 @@ export async function openCsvLines(
   if (layout.hasTitle && options.headerLine === undefined) {
     onWarning(`the header is in line ${line}; the lines above it are skipped`);
   }
-  const batches = readRecords(resumed(head.subarray(start), bytes), layout, line, name);
+  const batches = readRecords(resumed(head.subarray(start), bytes), layout, line, name, options.columns?.length);
   const first = [...((await batches.next()).value ?? [])];
   let [names, where, skipped] = [options.columns, '--columns', line - 1];
   if (names === undefined) {

@@ -60,7 +60,7 @@ export function parserOptions({ delimiter, isSpaced, hasQuotes }: Dialect): Opti
 
 /**
  * Yields the records in non-empty batches. An empty line is a record with one empty cell. `firstLine` is the line at
- * which `chunks` begin.
+ * which `chunks` begin. `columnCount` defaults to the number of cells of the first record.
  * @throws NokvError NOKV_INVALID for an unclosed quote, a quote that may hide rows, or a record that is too long, after
  * the records that precede it
  */
@@ -69,15 +69,18 @@ export async function* readRecords(
   dialect: Dialect,
   firstLine: number,
   name: string,
+  columnCount: number | undefined,
 ): AsyncGenerator<readonly CsvRecord[], void, void> {
   const records: CsvRecord[] = [];
   let line = firstLine;
+  let width = columnCount;
   // The records are collected here, because a stream discards those that it has buffered when it fails.
   const onRecord = (parsed: unknown): null => {
     const { record, raw } = parsed as { record: string[]; raw: string };
     const isQuoted = dialect.hasQuotes !== false && raw.includes('"');
     const lines = 1 + (isQuoted ? lineBreaksIn(record) : 0);
-    if (lines > 1 && mayHideRows(record, dialect)) throw new HiddenRows(line + lines - 1);
+    width ??= record.length;
+    if (lines > 1 && mayHideRows(record, width, dialect)) throw new HiddenRows(line + lines - 1);
     records.push({
       cells: record,
       line,
@@ -121,10 +124,13 @@ export function textOfCells(cells: readonly string[]): readonly string[] | undef
 /**
  * Spreadsheets quote the cells of tab-separated files, but database clients do not. In their files, a cell that begins
  * with a quote would swallow all rows up to the next quote, and with them their tabs, unless there is only one column.
+ * A quote that opens in the last column and closes in the first one swallows no tab, but leaves too many cells.
  */
-function mayHideRows(cells: readonly string[], { delimiter, hasQuotes }: Dialect): boolean {
+function mayHideRows(cells: readonly string[], width: number, { delimiter, hasQuotes }: Dialect): boolean {
   if (delimiter !== '\t' || hasQuotes !== undefined) return false;
-  return cells.length === 1 || cells.some((cell) => cell.includes('\t') && LINE_BREAK.test(cell));
+  return (
+    cells.length === 1 || cells.length !== width || cells.some((cell) => cell.includes('\t') && LINE_BREAK.test(cell))
+  );
 }
 
 /** Stops the parser at a record for which `mayHideRows` is true. */

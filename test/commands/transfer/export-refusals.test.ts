@@ -31,7 +31,8 @@ it('leaves out collections only if the user has excluded them', async () => {
     expect(await refusal(line)).toMatch(/orders > old[^]*--skip-collections/);
     expect((await run(`${line} --skip-collections --json`)).stdout).toContain('"rows":1,"omitted_collections":[');
   }
-  for (const part of ['--prefix v', '--limit 1']) {
+  expect(await refusal('--value-encoding json --limit 100')).toContain('--skip-collections');
+  for (const part of ['--prefix v', '--limit 1 --skip-collections']) {
     expect((await run(`--value-encoding json ${part}`)).stdout).toBe('{"key":"version","value":3}\n');
   }
 });

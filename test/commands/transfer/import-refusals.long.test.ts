@@ -75,6 +75,17 @@ it.each<[string, string, RegExp, string]>([
   expect(await rows()).not.toEqual([ADA]);
 });
 
+it.each(['--replace', '--allow blanks'])('blanks a stored value for an empty cell only with %s', async (remedy) => {
+  const stored = { id: 'a', email: 'a@x', age: 40, note: null };
+  const { run, rows } = await shop([stored]);
+  expect(await run('id,email,age\na,a@x,\n')).toMatchObject(refusal(/blank the stored value of "age".* --replace/));
+  expect(await run('id,email,age\na,,40\n')).toMatchObject(refusal(/blank the stored value of "email"/));
+  expect(await rows()).toEqual([stored]);
+  expect(await run('id,email,age,note\na,a@x,41,\nn,n@x,,\n')).toMatchObject({ status: 0 });
+  expect(await run('id,email,age,note\na,a@x,,\n', remedy)).toMatchObject({ status: 0 });
+  expect((await rows())[0]).toMatchObject({ age: null });
+});
+
 it('gives a column the type of the stored rows', async () => {
   const { run, rows } = await shop();
   const text = 'id,email,age,tags,at\nn,007,12,"[""z""]",2026-01-31\n';

@@ -199,7 +199,8 @@ it('refuses text that is not in the encoding of its byte order mark, or else in 
 
 it('loses no row of a tab-separated file to a literal quote', async () => {
   const file = 'key\tvalue\na\t"Best of\nb\tChair\nc\t27"\n';
-  for (const text of [file, file.replace('27"', '27" wide'), 'key\n"a\nb"\n']) {
+  const closedInKey = ['b"', '"b"', 'b" x'].map((key) => `key\tvalue\na\t"Best of\n${key}\tChair\nc\tDesk\n`);
+  for (const text of [file, file.replace('27"', '27" wide'), 'key\n"a\nb"\n', ...closedInKey]) {
     await expect(imported(text, { delimiter: '\t' }, { isSkippingBad: true })).rejects.toThrow(
       'line 2 of f: a quote joins it',
     );
