@@ -42,6 +42,7 @@ export const ACCEPTED: readonly Accepted[] = [
       'tls-key',
     ],
   }),
+  { step: 'For an archive, give `--max-lag none`', command: 'nokv backup verify --max-lag has lost its default, ""' },
   { step: '`migrate verify` takes only a workdir', command: 'nokv migrate verify requires --workdir' },
   {
     step: 'Pass `--appendfsync everysec`',

@@ -13,7 +13,7 @@ import { NokvProcess } from '../support/nokv-process.js';
 import { startSmallCluster } from '../support/small-cluster.js';
 
 const { address } = await startSmallCluster();
-const VERIFY = ['backup', 'verify', '--from'];
+const VERIFY = ['backup', 'verify', '--max-lag', 'none', '--from'];
 
 it('names the stretch and the keys that the log of release 0.7.0 lacks', () => {
   const [target, temp] = [temporaryDirectory(), temporaryDirectory()];
