@@ -47,6 +47,8 @@ it('suggests stores that serve only their own user, unless the environment gives
       .map((step) => step.endsWith(' --own-user-only'));
   expect(restricted()).toEqual([true, true]);
   onTestFinished(() => void vi.unstubAllEnvs());
+  vi.stubEnv('NOKV_LET_EVERYBODY_IN', 'false');
+  expect(restricted()).toEqual([true, true]);
   vi.stubEnv('NOKV_SECRET_FILE', 'nokv.secret');
   expect(restricted()).toEqual([false, false]);
 });

@@ -20,8 +20,9 @@ export default class MigrateRun extends CopyingCommand<typeof MigrateRun> {
   static override usage = 'migrate run --workdir DIR [FLAGS]';
   static override examples = [
     '<%= config.bin %> migrate run --workdir ./data --detach',
-    '<%= config.bin %> migrate run --workdir ./data --addr 10.0.0.1:20160 --nodes 10.0.0.2:20160,10.0.0.3:20160',
-    '<%= config.bin %> migrate run --workdir ./data --addr 10.0.0.1:20160 --nodes 10.0.0.2:20160,10.0.0.3:20160 --pd-nodes 10.0.0.4:20270',
+    '<%= config.bin %> migrate run --workdir ./data --addr 10.0.0.1:20160 --nodes 10.0.0.2:20160,10.0.0.3:20160 --secret-file nokv.secret',
+    '<%= config.bin %> migrate run --workdir ./data --addr 10.0.0.1:20160 --nodes 10.0.0.2:20160,10.0.0.3:20160 ' +
+      '--pd-nodes 10.0.0.4:20270 --secret-file nokv.secret',
   ];
   static override flags = {
     workdir: workdirFlag,
