@@ -15,7 +15,6 @@ import { notCovered } from '../log/not-covered.js';
 import { type Plan, planIn } from '../log/plan.js';
 import { hidingChainOf } from '../log/unreadable-log.js';
 import { backupIds } from '../target/target.js';
-import { ifReadable } from './chain-origin.js';
 import type { Choice } from './choice-record.js';
 import { chainsLeftBy, flagsOfChoice, isBackupGivenUp, newestOf, readChoice } from './choice.js';
 import { isOfRestore } from './fork-point.js';
@@ -77,14 +76,21 @@ const isChosen = (choice: Choice | undefined, id: number): boolean => choice?.is
 
 /**
  * Returns the id of the full backup that a restore of the latest state reads, or the ids between which it refuses to
- * choose. Damage that hides the latest state gives none.
+ * choose. If damage hides the latest state, `ids` is empty and `damage` is the error of that restore.
  * @throws (rejects) the errors of the store that a retry may cure
  */
-export async function latestIds(store: ObjectStore, signal: AbortSignal | undefined): Promise<number[]> {
-  const read = async (): Promise<Histories> =>
-    historiesOf(await readInventory(store, signal), await readChoice(store, signal));
-  const states = (await ifReadable(read(), signal))?.states ?? [];
-  return states.map(({ backup }) => backup.id);
+export async function latestIds(
+  store: ObjectStore,
+  signal: AbortSignal | undefined,
+): Promise<{ readonly ids: readonly number[]; readonly damage?: NokvError }> {
+  try {
+    const { states } = await historiesOf(await readInventory(store, signal), await readChoice(store, signal));
+    return { ids: states.map(({ backup }) => backup.id) };
+  } catch (error) {
+    signal?.throwIfAborted();
+    if (error instanceof NokvError && !error.retryable) return { ids: [], damage: error };
+    throw error;
+  }
 }
 
 interface Histories {

@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { FILES_FOLDER } from '../../../src/backup/format.js';
 import { describeWith } from '../../../src/backup/list-backups.js';
 import { openChains } from '../../../src/backup/log/chain.js';
+import { headName } from '../../../src/backup/log/layout.js';
 import { removeDirectorySteps } from '../../../src/backup/restore/restore-directory.js';
 import { openTarget } from '../../../src/backup/target/target.js';
 import { runBlocking } from '../../../src/base/files/sync-steps.js';
@@ -222,6 +223,29 @@ describe('the latest state of two histories', () => {
     expect(await site.answers({})).toEqual(['refused', 'a b', 'a x']);
     await site.restore({ choose: 2 });
     expect(await site.prune(1)).toMatchObject({ removed: [1] });
+  });
+
+  it('is not chosen by a prune while damage hides the latest state', async () => {
+    const site = new Site();
+    await site.run('/db', 'a');
+    site.copy('/db', '/saved');
+    await site.run('/db', 'b');
+    runBlocking(removeDirectorySteps(site.env.fs, '/db'));
+    site.copy('/saved', '/db');
+    await site.run('/db', 'x');
+    const target = () => openTarget(site.env, TARGET);
+    const head = headName((await openChains(await target())).chains.at(-1)?.id ?? '');
+    const intact = site.env.fs.readFile(`${TARGET}/${head}`);
+    await (await target()).put(head, Buffer.from('junk'));
+    await expect(site.prune(1)).rejects.toMatchObject({
+      code: 'NOKV_CORRUPTION',
+      message: expect.stringContaining(head),
+      hint: expect.stringMatching(/^Nothing was pruned.*--across-databases/),
+    });
+    await (await target()).put(head, intact);
+    expect(await site.answers({})).toEqual(['refused', 'a b', 'a x']);
+    await (await target()).put(head, Buffer.from('junk'));
+    expect((await site.prune(1, true)).removed).toEqual([1]);
   });
 
   it('is refused again if the history that was given up goes on', async () => {

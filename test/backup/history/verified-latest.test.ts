@@ -41,6 +41,22 @@ describe('a change log without its .chain object', () => {
     expect((await verify(site)).isSound).toBe(false);
   });
 
+  it.each(['a full backup', 'a log'])('keeps its base through a prune after %s', async (later) => {
+    const { site, chain } = await lose();
+    await (later === 'a log' ? site.run('/db', 'b') : site.backUp('/db', 'b'));
+    for (const acrossDatabases of [false, true]) {
+      await expect(site.prune(1, acrossDatabases)).rejects.toMatchObject({
+        code: 'NOKV_CORRUPTION',
+        message: expect.stringContaining(chainName(chain)),
+        hint: expect.stringMatching(/^Nothing was pruned.*folder/),
+      });
+    }
+    expect(await site.answers({ id: 1 })).toEqual(['']);
+    const store = await openTarget(site.env, TARGET);
+    for (const { name } of await store.list(chainFolder(chain))) await store.remove(name);
+    expect((await site.prune(1)).removed).toEqual([1]);
+  });
+
   it.each(['its folder is removed', 'a prune has marked it'])('is given up once %s', async (how) => {
     const { site, store, chain } = await lose();
     if (how === 'a prune has marked it') await store.put(floorName(chain, Number.MAX_SAFE_INTEGER), new Uint8Array(0));

@@ -282,6 +282,8 @@ describe('an encrypted target', () => {
     });
     expect(stateOf(fs)).toEqual(before);
     fs.remove(record);
+    await expect(pruneWith(env, BACKUPS, 1, { backupKey: A })).rejects.toThrow('the file is missing');
+    for (const path of filesBelow(fs, `${BACKUPS}/log`)) fs.remove(path);
     expect((await pruneWith(env, BACKUPS, 1, { backupKey: A })).removed).toEqual([1, 2]);
     await db.close();
   });
