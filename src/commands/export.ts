@@ -7,7 +7,7 @@ import { BaseCommand } from '../cli/command/base-command.js';
 import { formatFor, jsonEncodingsOf, viewFlags } from '../cli/flags/app-flags.js';
 import { keepDoubtfulFlag, targetFlags } from '../cli/flags/common-flags.js';
 import { toggle } from '../cli/flags/flag-builders.js';
-import { type FlagRange, rangeOfFlags, rangeFlags, refuseInvertedRange } from '../cli/flags/range-flags.js';
+import { type FlagRange, rangeOfFlags, rangeFlags } from '../cli/flags/range-flags.js';
 import { rateLimitFlag } from '../cli/flags/rate-flag.js';
 import { readTimeFlag } from '../cli/flags/time-flag.js';
 import { commitExport } from '../cli/io/export-checksum.js';
@@ -17,6 +17,7 @@ import { type AppView, shownPages, type ViewFlags } from '../transfer/app-data/a
 import { collectionNotes, exportOmissions } from '../transfer/app-data/collection-notes.js';
 import { formatPath, type ScanSource } from '../transfer/app-data/collections.js';
 import type { DefinitionSource } from '../transfer/app-data/definitions.js';
+import { refuseInvertedRange } from '../transfer/app-data/inverted-range.js';
 import { isRedisView, openAppView, openRowCodec, PLAIN_VIEW } from '../transfer/app-data/open-view.js';
 import { namesNothing, withEncodings } from '../transfer/app-data/recorded-encodings.js';
 import { type DamagedCollection, DamagedCollections } from '../transfer/damaged-collections.js';

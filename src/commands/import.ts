@@ -71,7 +71,8 @@ export default class Import extends BaseCommand<typeof Import> {
     'text unless --column-type or the stored rows say otherwise. The delimiter is detected. A file that is not UTF-8 needs a byte ' +
     'order mark or --charset. See docs/guides/import-export.md.\n\n' +
     'Before it writes, the command checks every line. It refuses ' +
-    'to erase stored fields, also with empty cells, unless you give --merge or --replace. It also refuses what --allow can name: a key that occurs twice ' +
+    'to erase stored fields, also with empty cells, unless you give --merge or --replace. It also refuses what --allow ' +
+    'can name: a key that occurs twice ' +
     '(repeated-keys), and a key or an indexed field of another spelling or type (mismatches). A merge refuses to create a row ' +
     '(new-rows), to add a field that no row has (new-fields), and to blank a value (blanks). Input from a pipe stops before the first ' +
     'such line, and can be resumed. An export without encodings replaces whole rows.\n\n' +

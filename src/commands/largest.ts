@@ -2,11 +2,12 @@ import { integer } from '@oclif/core/flags';
 import { formatBytes, formatCount, formatCountOf, formatPercent } from '../base/text/units.js';
 import { InspectingCommand } from '../cli/command/inspecting-command.js';
 import { workdirFlag } from '../cli/flags/common-flags.js';
-import { rangeOfFlags, rangeFlags, refuseInvertedRange } from '../cli/flags/range-flags.js';
+import { rangeOfFlags, rangeFlags } from '../cli/flags/range-flags.js';
 import { formatKey } from '../cli/format/key-format.js';
 import { right, shortened } from '../cli/format/table.js';
 import { type Db, openDb } from '../engine/db.js';
 import { createNodeEnv } from '../index.js';
+import { refuseInvertedRange } from '../transfer/app-data/inverted-range.js';
 import { findLargest, type Largest as Found } from '../transfer/largest.js';
 
 /** The maximum widths of prefixes and keys in the tables. */

@@ -297,7 +297,9 @@ function mustBeProtected(options: RunOptions): void {
   if (options.allowEverybody === true || hasSecretOrTls(options)) return;
   const message = 'Cannot migrate to --nodes without a secret or TLS: other users could read and change the rows there';
   throw new NokvError('NOKV_INVALID', message, {
-    hint: 'Give the secret of the cluster to all nodes and to this command with --secret-file, or accept that with --let-everybody-in. Without --nodes, the command starts a local cluster that serves only your user',
+    hint:
+      'Give the secret of the cluster to all nodes and to this command with --secret-file, or accept that with ' +
+      '--let-everybody-in. Without --nodes, the command starts a local cluster that serves only your user',
   });
 }
 

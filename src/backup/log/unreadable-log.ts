@@ -15,9 +15,15 @@ export function isLostChain({ details }: NokvError): boolean {
 export function unreadableLogAdvice(problem: NokvError): string {
   if (isLostChain(problem)) return LOST_CHAIN_ADVICE;
   if (problem instanceof FormatError) {
-    return 'Use the release that wrote this change log, or move it out of the target with its folder to give up the times that it covers';
+    return (
+      'Use the release that wrote this change log, or move it out of the target with its folder ' +
+      'to give up the times that it covers'
+    );
   }
-  return 'Put back an intact copy of this object, or move it out of the target with its folder to give up the times that its change log covers';
+  return (
+    'Put back an intact copy of this object, or move it out of the target with its folder ' +
+    'to give up the times that its change log covers'
+  );
 }
 
 /**

@@ -1,9 +1,6 @@
 /** The flags that select a key range, and their conversion to scan options. */
 
 import { integer, string } from '@oclif/core/flags';
-import { NokvError } from '../../base/errors.js';
-import type { EncodingFlags } from '../../transfer/app-data/app-view.js';
-import { openRowCodec } from '../../transfer/app-data/open-view.js';
 import { parseBound, parseKey, parseText, type TextFormat } from '../format/key-format.js';
 import { columnFamilyFlag, keyFormatFlag } from './common-flags.js';
 import { toggle } from './flag-builders.js';
@@ -64,17 +61,4 @@ export function rangeOfFlags(flags: RangeFlagValues, format = flags['key-format'
     ...(limit === undefined ? {} : { limit }),
     columnFamily: flags['column-family'],
   };
-}
-
-/**
- * Compares the bounds as they are stored, so `encodings` must include those that the database has recorded.
- * @throws (rejects) NokvError NOKV_INVALID if --from sorts after --to
- */
-export async function refuseInvertedRange(range: FlagRange, encodings: EncodingFlags = {}): Promise<void> {
-  if (range.gte === undefined || range.lt === undefined) return;
-  const { gte, lt } = (await openRowCodec(encodings)).storedRange({ gte: range.gte, lt: range.lt });
-  if (Buffer.compare(gte, lt) <= 0) return;
-  throw new NokvError('NOKV_INVALID', 'Cannot use the key range: --from sorts after --to', {
-    hint: 'Give the lower key as --from. Text keys sort by their bytes, so 10 comes before 9',
-  });
 }

@@ -5,10 +5,11 @@ import { runSliced } from '../../base/time/sliced-work.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
 import { bytesFlag, workdirFlag } from '../../cli/flags/common-flags.js';
 import { toggle } from '../../cli/flags/flag-builders.js';
-import { rangeOfFlags, rangeFlags, refuseInvertedRange } from '../../cli/flags/range-flags.js';
+import { rangeOfFlags, rangeFlags } from '../../cli/flags/range-flags.js';
 import { tableLines } from '../../cli/format/table.js';
 import { BUILT_COLUMNS, builtRow, reportedBuild, type ReportedBuild } from '../../cli/reports/built-tables.js';
 import { type BuiltTable, open } from '../../index.js';
+import { refuseInvertedRange } from '../../transfer/app-data/inverted-range.js';
 
 /** The result, as --json prints it. */
 interface ExportSummary {
