@@ -73,7 +73,7 @@ it('a store refuses another user on each port, and tells it why', async () => {
   }
   user.uid = 33;
   await expect(statusOf(listen)).rejects.toThrow(`${RULE}, not uid 33`);
-  expect(await ping(address)).toMatch(/^-DENIED .* not uid 33\. .*--let-everybody-in\r\n$/);
+  expect(await ping(address)).toMatch(/^-DENIED .* not uid 33\. .*--let-everybody-in\. .*\r\n$/);
   const paths = ['/debug/vars', '/debug/pprof/heap', '/metrics', '/livez'];
   expect(await statusesOf(metrics, ...paths)).toEqual([403, 403, 200, 200]);
   user.uid = undefined;
