@@ -16,7 +16,7 @@ import type { Store } from '../cluster.js';
 import { CLUSTER_ID, ENGINE, FAMILIES, type KeptRow, rowsOf, WORKDIR } from '../nodes/workdir.js';
 import { pick } from '../pick.js';
 import type { SimRun } from '../run.js';
-import { violationOf } from '../violation.js';
+import { Violation, violationOf } from '../violation.js';
 import type { Death, Machine } from '../world/machine.js';
 import { Registers } from './registers.js';
 import { READY_MS_MAX, type Users } from './users.js';
@@ -75,11 +75,22 @@ export async function migrate(run: SimRun, users: Users): Promise<readonly KeptR
   counts.rollbacks++;
   await useDatabase(run, machine, random, async (db, { clock }) => {
     mustBeKept(kept, rowsOf(db, {}), clock.nowMs(), 'a rollback');
+    mustWriteAbove(db);
     const pace = { sleep: () => Promise.resolve(), isOver: () => false };
     await new Registers(db, users.hostOf('database', pace)).check();
   });
   await migrateWorkdir(run, machine, random);
   return kept;
+}
+
+/**
+ * The registers cannot show a low sequence number, because the database refuses a write that a higher version would
+ * hide, and they accept a refusal. @throws Violation
+ */
+function mustWriteAbove({ parts }: Db): void {
+  const [highest, seq] = [parts.state()?.maxVersion() ?? 0, parts.visibleSeq()];
+  if (highest <= seq) return;
+  throw new Violation('migrated-whole', `after a rollback, the sequence number ${seq} is below the version ${highest}`);
 }
 
 /** Turns the database on a machine into the first store of the cluster, with crashes in between. @throws Violation */

@@ -85,7 +85,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'commit records are forgotten',
-    seed: 23,
+    seed: 24,
     stormMs: 5000,
     faults: ['pd', 'replies'],
     plant: () => switchOff(/^the mark of a rollback/),
@@ -98,7 +98,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a merge commits before every store has the rows of the source',
-    seed: 28,
+    seed: 45,
     faults: ['pd', 'cut', 'kill'],
     plant: countAllAsReady,
   },
@@ -145,7 +145,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a read skips ReadIndex',
-    seed: 63,
+    seed: 66,
     faults: ['freeze'],
     plant: () => plantInCore('a read is answered without asking a quorum'),
   },
@@ -214,7 +214,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "a waiter is answered with another entry's result",
     faults: ['cut', 'freeze'],
-    seed: 225,
+    seed: 231,
     plant: () =>
       patch(
         Proposals.prototype,
