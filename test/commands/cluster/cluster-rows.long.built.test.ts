@@ -148,7 +148,7 @@ describe('bench ycsb --cluster', () => {
     // The flag overrides the variable.
     const money = await nokv(transfer, { NOKV_BENCH_WORKDIR: join(base, 'none') });
     expect(money).toMatchObject({ status: 0, stderr: '' });
-    expect(money.stdout).toContain('TRANSFER-0');
+    expect(money.stdout).toContain('transfer-0');
     expect((await nokv(['put', 'user', 'of somebody', '--cluster', address])).status).toBe(0);
     const refused = await nokv([...args, ...small, '--overwrite']);
     expect(refused.status).toBe(2);
