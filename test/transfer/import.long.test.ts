@@ -351,7 +351,7 @@ describe('importLines', () => {
     expect(to).toMatchObject({ rows: 2, bad: 2, line: 4 });
     expect(named).toEqual([
       [2, expect.stringMatching(/^it is not valid JSON/)],
-      [3, 'it is not valid UTF-8; give bytes as key_base64 and value_base64'],
+      [3, expect.stringMatching(/^it is not valid UTF-8; give bytes as key_base64 and value_base64, .*--charset/)],
     ]);
     expect(contentOf(db)).toEqual(['{"key":"a","value":"1"}', '{"key":"c","value":"\uFFFD"}']);
   });

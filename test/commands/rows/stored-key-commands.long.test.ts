@@ -347,6 +347,7 @@ it('a backup is restored into both shapes, and a cluster takes an undo, an impor
     backups,
     '--staging-dir',
     home,
+    '--trust-backup',
     '--yes',
     ...at,
   ]);
