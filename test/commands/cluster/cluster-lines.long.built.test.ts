@@ -23,7 +23,7 @@ describe('nokv cluster', () => {
       ['write', 0, ''],
       ['read', 0, 'world'],
       ['look', 0, expect.stringMatching(/^REGION/)],
-      ['disk', 0, expect.stringMatching(/^LEVEL/)],
+      ['disk', 0, expect.stringMatching(/^size .* on disk/)],
       ['stop', 0, 'stopped node-1, node-2, node-3, pd'],
     ]);
   });
