@@ -9,7 +9,7 @@ import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writ
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
-import { afterAll, beforeAll, describe, expect, it, type TestContext } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, type TestContext, vi } from 'vitest';
 import { startSmallCluster } from '../../commands/support/small-cluster.js';
 import { nokvAsync, outputOf, ROOT, type Variables } from '../../commands/support/spawn.js';
 import { suiteDirectory } from '../../env/temp-directory.js';
@@ -308,6 +308,14 @@ describe.runIf(hasLinux('/proc') && hasProgram('script'))('on a terminal', async
       writeFileSync(join(base, 'slow.jsonl'), rows.join('\n'));
       await runAll([`import slow.jsonl --cluster ${slowCluster.address}`], base);
     });
+
+    // If a command was interrupted between two polls, the store stays busy with its compaction until the lease ends.
+    const isIdle = (): boolean =>
+      slowCluster
+        .storeLog()
+        .match(/manual compaction \w+/g)
+        ?.at(-1) !== 'manual compaction started';
+    beforeEach(() => vi.waitUntil(isIdle, 120_000).then(() => undefined));
 
     for (const one of listOf(cases.ON_SLOW_STORE)) {
       const onStore = { ...one, args: `${one.args} --cluster $SLOW_CLUSTER` };

@@ -14,6 +14,8 @@ export interface SmallCluster {
   /** The metrics URLs of the store and of PD. */
   readonly storeMetrics: string;
   readonly pdMetrics: string;
+  /** Returns what the store has logged so far. */
+  storeLog(): string;
   /** Sends a signal to both processes. */
   signal(name: NodeJS.Signals): void;
 }
@@ -51,8 +53,9 @@ export async function startSmallCluster(readRate?: number): Promise<SmallCluster
   const [pd, node] = await Promise.all([start('pd', '--id=1', '--init'), start('serve', '--store-id=1', '--init')]);
   const url = node.metrics ?? '';
   while ((await fetch(`${url}/health`)).status !== 200);
+  const storeLog = (): string => servers[1]?.stderr ?? '';
   const signal = (name: NodeJS.Signals): void => {
     for (const { child } of servers) child.kill(name);
   };
-  return { address: addr ?? '', storeMetrics: url, pdMetrics: pd.http ?? '', signal };
+  return { address: addr ?? '', storeMetrics: url, pdMetrics: pd.http ?? '', storeLog, signal };
 }
