@@ -10,7 +10,7 @@ import { temporaryDirectory } from '../env/temp-directory.js';
 import { LoopbackStores } from '../node/loopback-stores.js';
 import { freePorts } from '../support/ports.js';
 
-it('refuses stores without a secret before it changes the workdir, unless everybody may read the rows', async () => {
+it('refuses stores without a secret before it changes the workdir, unless all users may read the rows', async () => {
   const base = temporaryDirectory();
   const [first, second] = (await freePorts(2)) as [number, number];
   const [addr, nodes, workdir] = [`127.0.0.1:${first}`, [`127.0.0.1:${second}`], join(base, 'data')];

@@ -54,7 +54,7 @@ async function up(signal = new AbortController().signal): Promise<Playground> {
 const plainUp = () => Playground.up(home, {}, 0, new AbortController().signal);
 const outside = (): object => ({ store_work_dir_template: join(root, 'store-{id}') });
 
-it('restricts the nodes to their own user unless the last `up` has let everybody in', async () => {
+it('restricts the nodes to their own user unless the last `up` has admitted all users', async () => {
   const areRestricted = (): boolean[] => spawned.splice(0).map((args) => args.includes('--own-user-only'));
   for (const allowEverybody of [false, true, false]) {
     const wanted = { source: readTopologySource(file), allowEverybody };

@@ -8,7 +8,7 @@
  * An owner is reported only on proof:
  *
  *  - The read began after the lookup. An earlier read may show an earlier connection between the same ports.
- *  - The socket has an inode. A socket that its process has closed has none, and may show the uid 0 whoever owned it.
+ *  - The socket has an inode. A socket that its process has closed has none, and may show the uid 0 for any owner.
  *
  * A read can take tens of milliseconds, so it runs in the thread pool, and all waiting lookups share the next one.
  */

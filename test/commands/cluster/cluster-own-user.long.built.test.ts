@@ -26,7 +26,7 @@ function ask(uid: number, address: string | null, request: string): string {
 }
 
 it.runIf(hasLinux('/proc') && hasOptional('root', process.geteuid?.() === 0))(
-  'refuses another user, also after a restart, until everybody is let in',
+  'refuses another user, also after a restart, until --let-everybody-in is given',
   () => {
     const workdir = join(base, 'data');
     const cluster = (...args: string[]) => nokv(['cluster', ...args, '--home', home]);
