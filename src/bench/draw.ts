@@ -6,6 +6,7 @@
 import { assert } from '../base/assert.js';
 import { Prng } from '../base/prng.js';
 import { type ChooserOptions, makeChooser } from './choosers.js';
+import { repeat, type Sliced } from './slices.js';
 import { INSERT, READ, READ_MODIFY_WRITE, SCAN, UPDATE, type Operation, type Workload } from './workloads.js';
 
 export interface OperationStream {
@@ -41,39 +42,43 @@ const KIND_OF: Readonly<Record<Operation, number>> = {
 const ORDER: readonly Operation[] = ['read', 'update', 'scan', 'rmw', 'insert'];
 
 /** Streams of all clients together hold exactly `operations` operations. Deterministic in the seed. */
-export function drawStreams(workload: Workload, options: DrawOptions): OperationStream[] {
-  const kinds = drawKinds(workload, options);
-  const inserts = kinds.reduce((count, kind) => count + (kind === INSERT ? 1 : 0), 0);
+export function* drawStreams(workload: Workload, options: DrawOptions): Sliced<OperationStream[]> {
+  const kinds = yield* drawKinds(workload, options);
+  const inserts = yield* countInserts([{ kinds }]);
   const span = workload.distribution === 'latest' ? options.records : options.records + inserts;
   const chooser = makeChooser(workload.distribution, Math.max(1, span), options);
   const prng = new Prng(options.seed + 1);
   const scanMax = workload.scanLengthMax ?? options.scanLengthMax;
   const streams = emptyStreams(workload, options);
   // Operation i belongs to client i mod clients, so that a sequence is walked by all together.
-  for (let i = 0; i < options.operations; i++) {
+  yield* repeat(options.operations, (i) => {
     const stream = streams[i % options.clients] as OperationStream;
     const at = Math.floor(i / options.clients);
     const kind = kinds[i] as number;
     stream.kinds[at] = kind;
     if (kind !== INSERT) stream.records[at] = chooser.next(prng);
     if (kind === SCAN) stream.scanLengths[at] = 1 + prng.below(scanMax);
-  }
+  });
   return streams;
 }
 
 /** How many records the streams insert. */
-export function countInserts(streams: readonly OperationStream[]): number {
+export function* countInserts(streams: readonly Pick<OperationStream, 'kinds'>[]): Sliced<number> {
   let inserts = 0;
-  for (const stream of streams) for (const kind of stream.kinds) if (kind === INSERT) inserts++;
+  for (const { kinds } of streams) {
+    yield* repeat(kinds.length, (i) => {
+      if (kinds[i] === INSERT) inserts++;
+    });
+  }
   return inserts;
 }
 
-function drawKinds(workload: Workload, options: DrawOptions): Uint8Array {
+function* drawKinds(workload: Workload, options: DrawOptions): Sliced<Uint8Array> {
   const prng = new Prng(options.seed);
   const kinds = new Uint8Array(options.operations);
   const names = ORDER.filter((name) => workload.mix[name] > 0);
   assert(names.length > 0, 'draw: empty mix');
-  for (let i = 0; i < kinds.length; i++) {
+  yield* repeat(kinds.length, (i) => {
     let rest = prng.fraction();
     let chosen = names[names.length - 1] as Operation;
     for (const name of names) {
@@ -84,7 +89,7 @@ function drawKinds(workload: Workload, options: DrawOptions): Uint8Array {
       }
     }
     kinds[i] = KIND_OF[chosen];
-  }
+  });
   return kinds;
 }
 

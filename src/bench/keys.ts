@@ -6,6 +6,7 @@
  */
 
 import { assert } from '../base/assert.js';
+import { repeat, type Sliced } from './slices.js';
 
 export type InsertOrder = 'hashed' | 'ordered';
 
@@ -108,32 +109,22 @@ export class RecordFinder {
 }
 
 /** Keys of the records 0 ... count-1. */
-export function makeKeys(count: number, order: InsertOrder): string[] {
-  const bytes = writeKeys(count, order);
+export function* makeKeys(count: number, order: InsertOrder): Sliced<string[]> {
   const keys = new Array<string>(count);
-  for (let i = 0; i < count; i++) {
-    const start = i * KEY_BYTES;
-    // One flat string; a key built by concatenation would be a rope to flatten later.
-    keys[i] = bytes.toString('latin1', start, start + KEY_BYTES);
-  }
-  return keys;
-}
-
-function writeKeys(count: number, order: InsertOrder): Buffer {
-  const bytes = Buffer.allocUnsafeSlow(count * KEY_BYTES);
+  const bytes = Buffer.alloc(KEY_BYTES, 'user');
   const hash = new RecordHash();
-  for (let record = 0; record < count; record++) {
-    const start = record * KEY_BYTES;
-    bytes.write('user', start, 'latin1');
+  yield* repeat(count, (record) => {
     if (order === 'ordered') {
-      writeDigits(bytes, start + 4, 19, record);
+      writeDigits(bytes, 4, 19, record);
     } else {
       hash.set(record);
-      writeDigits(bytes, start + 4, 13, hash.upper);
-      writeDigits(bytes, start + 17, 6, hash.lower);
+      writeDigits(bytes, 4, 13, hash.upper);
+      writeDigits(bytes, 17, 6, hash.lower);
     }
-  }
-  return bytes;
+    // One flat string; a key built by concatenation would be a rope to flatten later.
+    keys[record] = bytes.toString('latin1');
+  });
+  return keys;
 }
 
 function writeDigits(target: Uint8Array, start: number, width: number, value: number): void {

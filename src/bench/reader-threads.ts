@@ -10,6 +10,7 @@ import { NokvEngine } from './engines/nokv.js';
 import { makeKeys } from './keys.js';
 import { runReads } from './phase.js';
 import type { ReaderThreads, ReadTally, SharedDatabase, SharedPhase } from './shared-operations.js';
+import { atOnce } from './slices.js';
 
 type Request = { readonly open: SharedDatabase } | { readonly run: SharedPhase } | { readonly close: true };
 
@@ -54,7 +55,7 @@ export function serve(): void {
   serveCalls(async (request: Request) => {
     if ('open' in request) {
       engine.attach(request.open);
-      keys = makeKeys(request.open.keys, request.open.insertOrder);
+      keys = atOnce(makeKeys(request.open.keys, request.open.insertOrder));
       return undefined;
     }
     if ('run' in request) return runReads(engine, machine, keys, request.run);

@@ -20,6 +20,7 @@ import { type BenchMachine, type Progress, writtenBetween } from './machine.js';
 import { type PhaseResult, type PhaseTally, runPhase } from './phase.js';
 import { type BenchRow, kindLatencies, latencyMetrics } from './rows.js';
 import { type ReaderThreads, shareOperations } from './shared-operations.js';
+import { type Sliced, sliceBySlice } from './slices.js';
 import { type ValueRing, type ValueSizes, makeRings } from './values.js';
 import { INSERT, invalid, LOAD, OPERATIONS, type Workload, orderForOneLoad } from './workloads.js';
 
@@ -72,8 +73,6 @@ export interface RunPlace {
   readonly round: number;
   /** Stops the run within a turn of the loop; its reason is thrown. */
   readonly signal?: AbortSignal;
-  /** Runs the computation of keys or operations, which takes seconds for millions of them. Default: a plain call. */
-  readonly compute?: <T>(work: () => T) => T;
 }
 
 /** Rows of the load (or loads) and of every workload, in the order they ran. The engine is closed at the end. */
@@ -100,9 +99,9 @@ class EngineRun {
   readonly #settings: RunSettings;
   readonly #place: RunPlace;
   readonly #workloads: readonly Workload[];
-  readonly #keys: readonly string[];
   readonly #rings: readonly ValueRing[];
   readonly #sizes = new Histogram();
+  #keys: readonly string[] = [];
   #rssBase = 0;
   #isOpen = false;
 
@@ -111,7 +110,6 @@ class EngineRun {
     this.#settings = settings;
     this.#place = place;
     this.#workloads = settings.fresh ? settings.workloads : orderForOneLoad(settings.workloads);
-    this.#keys = this.#compute(() => makeKeys(this.#keyCount(), settings.insertOrder));
     this.#rings = makeRings(
       settings.clients,
       settings.values,
@@ -123,6 +121,8 @@ class EngineRun {
 
   async runAll(): Promise<BenchRow[]> {
     const rows: BenchRow[] = [];
+    const keyCount = await this.#compute(this.#keyCount());
+    this.#keys = await this.#compute(makeKeys(keyCount, this.#settings.insertOrder));
     this.#rssBase = this.#place.machine.residentBytes();
     let records = 0;
     for (const [index, workload] of this.#workloads.entries()) {
@@ -148,22 +148,19 @@ class EngineRun {
     await this.#engine.close();
   }
 
-  #compute<T>(work: () => T): T {
-    const { compute } = this.#place;
-    return compute === undefined ? work() : compute(work);
+  #compute<T>(work: Sliced<T>): Promise<T> {
+    return sliceBySlice(work, this.#place.machine, this.#place.signal);
   }
 
   /** Loaded records and everything the workloads insert after them. */
-  #keyCount(): number {
+  *#keyCount(): Sliced<number> {
     const { records, operations, warmup, fresh } = this.#settings;
-    const inserts = this.#workloads.map((workload) => {
-      if (workload.mix.insert === 0) return 0;
-      return [operations, warmup].reduce(
-        (sum, count, i) => sum + countInserts(this.#draw(workload, records, count, i === 1)),
-        0,
-      );
-    });
-    const extra = fresh ? Math.max(0, ...inserts) : inserts.reduce((sum, count) => sum + count, 0);
+    let extra = 0;
+    for (const workload of this.#workloads.filter(({ mix }) => mix.insert > 0)) {
+      const measured = yield* this.#draw(workload, records, operations, false);
+      const inserts = yield* countInserts([...measured, ...(yield* this.#draw(workload, records, warmup, true))]);
+      extra = fresh ? Math.max(extra, inserts) : extra + inserts;
+    }
     if (records + extra <= KEYS_MAX) return records + extra;
     throw invalid(
       `${records} records and ${extra} inserts are more keys than it can make`,
@@ -216,11 +213,11 @@ class EngineRun {
     operations: number,
     isWarmup: boolean,
   ): Promise<{ row: BenchRow; records: number }> {
-    const streams = this.#compute(() => this.#draw(workload, records, operations, isWarmup));
+    const streams = await this.#compute(this.#draw(workload, records, operations, isWarmup));
     return this.#phase(workload, streams, records, isWarmup ? ' warm-up' : '');
   }
 
-  #draw(workload: Workload, records: number, operations: number, isWarmup: boolean): OperationStream[] {
+  #draw(workload: Workload, records: number, operations: number, isWarmup: boolean): Sliced<OperationStream[]> {
     const { clients, scanLengthMax, chooser, seed } = this.#settings;
     return drawStreams(workload, {
       ...chooser,

@@ -7,7 +7,6 @@
 import type { UserRange } from '../base/key-range.js';
 import type { ClusterClient } from '../client/cluster-client.js';
 import type { OpenOptions } from '../engine/options.js';
-import { breakable } from '../env/breakable.js';
 import { claimDirectory } from '../env/claimed-directory.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { ProcessMeter } from '../env/process-meter.js';
@@ -63,7 +62,7 @@ export async function runTransfers(
   const place = await openPlace(request);
   try {
     const run = createNodeEnv().random.u32().toString(36);
-    const accounts = breakable(() => new Accounts(place.db, place.regions, { ...settings, run }), signal);
+    const accounts = new Accounts(place.db, place.regions, { ...settings, run });
     const cross = crossOf(settings, accounts.regions);
     const rows: BenchRow[] = [];
     try {

@@ -7,7 +7,6 @@
  */
 
 import type { ClusterClient } from '../client/cluster-client.js';
-import { breakable } from '../env/breakable.js';
 import { claimDirectory, emptyDirectory, ClaimedDirectory } from '../env/claimed-directory.js';
 import { ProcessMeter } from '../env/process-meter.js';
 import { claimCluster } from './claimed-cluster.js';
@@ -95,8 +94,7 @@ export async function runHere(run: YcsbRun, progress: Progress, signal: AbortSig
     if (isNokv(run.engine)) await emptyDirectory(directory);
     else if (isRival(run.engine)) machine.removeDirectory(directory);
   };
-  const compute = <T>(work: () => T): T => breakable(work, signal);
-  const place = { machine, progress, directory, clear, readers, round, signal, compute };
+  const place = { machine, progress, directory, clear, readers, round, signal };
   return runEngine(engine, settings, place);
 }
 

@@ -3,9 +3,10 @@
 import { expect, it } from 'vitest';
 import { claimCluster, emptyCluster } from '../../src/bench/claimed-cluster.js';
 import { KEYS_MAX, makeKeys, RecordFinder, RecordHash } from '../../src/bench/keys.js';
+import { atOnce } from '../../src/bench/slices.js';
 import { startCluster } from '../support/simulated-cluster.js';
 
-const [HASHED, ORDERED] = [makeKeys(3, 'hashed'), makeKeys(3, 'ordered')];
+const [HASHED, ORDERED] = [atOnce(makeKeys(3, 'hashed')), atOnce(makeKeys(3, 'ordered'))];
 
 function valueOf(record: number): Buffer {
   const value = Buffer.alloc(16);

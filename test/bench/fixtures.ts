@@ -8,6 +8,7 @@ import { runReads } from '../../src/bench/phase.js';
 import type { BenchRow } from '../../src/bench/rows.js';
 import type { RunSettings } from '../../src/bench/runner.js';
 import type { ReaderThreads, ReadTally, SharedDatabase, SharedPhase } from '../../src/bench/shared-operations.js';
+import { atOnce } from '../../src/bench/slices.js';
 import { parseWorkloads } from '../../src/bench/workloads.js';
 
 /** A machine whose time advances by `stepMs` per reading, and by the whole delay of a sleep. */
@@ -147,7 +148,7 @@ export class FakeReaders implements ReaderThreads {
 
   async run(phase: SharedPhase): Promise<readonly ReadTally[]> {
     const { keys, insertOrder } = this.database!;
-    const made = makeKeys(keys, insertOrder);
+    const made = atOnce(makeKeys(keys, insertOrder));
     const tallies = await Promise.all([1, 2].map(() => runReads(this.#engine, new FakeMachine(), made, phase)));
     this.tallies.push(...structuredClone(tallies));
     return tallies;

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { type InsertOrder, KEY_BYTES, makeKeys, RecordHash } from '../../src/bench/keys.js';
+import { atOnce } from '../../src/bench/slices.js';
 
 /** YCSB's fnvhash64, written with BigInt. */
 function fnvHash64(record: bigint): bigint {
@@ -52,7 +53,7 @@ describe('keyOf', () => {
 
 describe('makeKeys', () => {
   it.each(['hashed', 'ordered'] as const)('%s keys are those of keyOf', (order) => {
-    const strings = makeKeys(500, order);
+    const strings = atOnce(makeKeys(500, order));
     for (let record = 0; record < 500; record++) {
       expect(strings[record]).toBe(keyOf(record, order));
     }

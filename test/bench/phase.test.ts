@@ -7,6 +7,7 @@ import { makeKeys } from '../../src/bench/keys.js';
 import { SILENT_PROGRESS } from '../../src/bench/machine.js';
 import { type PhaseInput, runPhase } from '../../src/bench/phase.js';
 import { shareOperations } from '../../src/bench/shared-operations.js';
+import { atOnce } from '../../src/bench/slices.js';
 import { makeRings } from '../../src/bench/values.js';
 import { type Distribution, parseMix } from '../../src/bench/workloads.js';
 import { FakeMachine, FakeReaders, MapEngine } from './fixtures.js';
@@ -24,24 +25,26 @@ interface Given {
 
 function input(engine: BenchEngine, given: Given): PhaseInput {
   const { mix, distribution = 'uniform', operations = 1000, clients = 3 } = given;
-  const streams = drawStreams(
-    { name: 'test', mix: parseMix(mix), distribution },
-    {
-      clients,
-      operations,
-      records: RECORDS,
-      scanLengthMax: 10,
-      seed: 1,
-      theta: 0.99,
-      hotRecords: 0.2,
-      hotOperations: 0.8,
-    },
+  const streams = atOnce(
+    drawStreams(
+      { name: 'test', mix: parseMix(mix), distribution },
+      {
+        clients,
+        operations,
+        records: RECORDS,
+        scanLengthMax: 10,
+        seed: 1,
+        theta: 0.99,
+        hotRecords: 0.2,
+        hotOperations: 0.8,
+      },
+    ),
   );
   return {
     engine,
     machine: given.machine ?? new FakeMachine(),
     progress: SILENT_PROGRESS,
-    keys: makeKeys(RECORDS + operations, 'hashed'),
+    keys: atOnce(makeKeys(RECORDS + operations, 'hashed')),
     records: RECORDS,
     streams,
     rings: makeRings(clients, { kind: 'fixed', bytes: 16 }, 0, new Prng(1)),
@@ -54,7 +57,7 @@ function input(engine: BenchEngine, given: Given): PhaseInput {
 function loaded(isAsync: boolean): MapEngine {
   const engine = new MapEngine(isAsync);
   const [ring] = makeRings(1, { kind: 'fixed', bytes: 16 }, 0, new Prng(2));
-  makeKeys(RECORDS, 'hashed').forEach((key, record) => {
+  atOnce(makeKeys(RECORDS, 'hashed')).forEach((key, record) => {
     engine.rows.set(key, new Uint8Array(ring!.take(record)));
   });
   return engine;
@@ -100,7 +103,7 @@ describe.each([false, true])('runPhase, engine with promises: %s', (isAsync) => 
 
   it('counts missing rows and rows mixed up', async () => {
     const engine = loaded(isAsync);
-    const [first, second, third] = makeKeys(3, 'hashed');
+    const [first, second, third] = atOnce(makeKeys(3, 'hashed'));
     engine.rows.delete(first!);
     engine.rows.set(second!, engine.rows.get(third!)!);
     const { tally } = await runPhase(input(engine, { mix: 'read=1', distribution: 'sequential' }));

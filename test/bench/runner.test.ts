@@ -64,6 +64,14 @@ describe('runEngine', () => {
     expect(readers.tallies).toHaveLength(6);
   });
 
+  it('lets the event loop deliver a stop while it generates keys', async () => {
+    const [engine, machine, stop] = [new MapEngine(false), new FakeMachine(), new AbortController()];
+    machine.nextTurn = () => Promise.resolve(stop.abort(new Error('stopped')));
+    const run = runEngine(engine, settings({ records: 200_000 }), { ...place(machine), signal: stop.signal });
+    await expect(run).rejects.toThrow('stopped');
+    expect(engine.opened).toBe(0);
+  });
+
   it('refuses more keys than it can generate, before it generates any', async () => {
     const many = settings({ workloads: parseWorkloads('G'), records: 99_999_999, operations: 2 });
     await expect(runEngine(new MapEngine(false), many, place())).rejects.toMatchObject({

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { countInserts, drawStreams } from '../../src/bench/draw.js';
+import { atOnce } from '../../src/bench/slices.js';
 import {
   INSERT,
   READ,
@@ -63,13 +64,13 @@ describe('drawStreams', () => {
   const [e] = parseWorkloads('E') as [Workload];
 
   it('deals exactly the asked number of operations to the clients', () => {
-    const streams = drawStreams(e, DRAW);
+    const streams = atOnce(drawStreams(e, DRAW));
     expect(streams.map((stream) => stream.count)).toEqual([3334, 3333, 3333]);
   });
 
   it('draws kinds in their shares and scan lengths from 1 to the longest', () => {
-    const streams = drawStreams(e, DRAW);
-    const inserts = countInserts(streams);
+    const streams = atOnce(drawStreams(e, DRAW));
+    const inserts = atOnce(countInserts(streams));
     expect(inserts / 10_000).toBeCloseTo(0.05, 1);
     const lengths = streams.flatMap((stream) => [...stream.scanLengths].filter((_, i) => stream.kinds[i] === SCAN));
     expect(Math.min(...lengths)).toBe(1);
@@ -80,7 +81,7 @@ describe('drawStreams', () => {
 
   it('a sequence is walked by all clients together', () => {
     const walk: Workload = { ...e, mix: parseMix('read=1'), distribution: 'sequential' };
-    const streams = drawStreams(walk, { ...DRAW, operations: 6, records: 100 });
+    const streams = atOnce(drawStreams(walk, { ...DRAW, operations: 6, records: 100 }));
     expect(streams.map((stream) => [...stream.records])).toEqual([
       [0, 3],
       [1, 4],
@@ -91,7 +92,7 @@ describe('drawStreams', () => {
 
   it('is the same for the same seed and differs for another', () => {
     const [a] = parseWorkloads('A') as [Workload];
-    expect(drawStreams(a, DRAW)).toEqual(drawStreams(a, DRAW));
-    expect(drawStreams(a, DRAW)).not.toEqual(drawStreams(a, { ...DRAW, seed: 10 }));
+    expect(atOnce(drawStreams(a, DRAW))).toEqual(atOnce(drawStreams(a, DRAW)));
+    expect(atOnce(drawStreams(a, DRAW))).not.toEqual(atOnce(drawStreams(a, { ...DRAW, seed: 10 })));
   });
 });
