@@ -13,6 +13,8 @@ import { readTimeFlag } from '../cli/flags/time-flag.js';
 import { commitExport } from '../cli/io/export-checksum.js';
 import { damagedCollectionLines, salvageError, salvageLines } from '../cli/reports/salvage-text.js';
 import { gapFields, gapLines, refuseGaps } from '../cli/reports/store-gaps.js';
+import type { StoredRow } from '../engine/read/row.js';
+import type { RowRange } from '../engine/requests.js';
 import { type AppView, shownPages, type ViewFlags } from '../transfer/app-data/app-view.js';
 import { collectionNotes, exportOmissions } from '../transfer/app-data/collection-notes.js';
 import { formatPath, type ScanSource } from '../transfer/app-data/collections.js';
@@ -28,7 +30,7 @@ import { encodeRow } from '../transfer/lines/row-line.js';
 import { type ExportSource, openSnapshot } from '../transfer/open-snapshot.js';
 import { exportedPages } from '../transfer/redis-empty-key.js';
 import { rateLimiterOf, workdirOf } from '../transfer/rows/open-rows.js';
-import type { RowPages, RowRange, StoredRow } from '../transfer/rows/row-store.js';
+import type { RowPages } from '../transfer/rows/row-store.js';
 import { salvageRows, type SalvageReport } from '../transfer/salvage.js';
 
 /** The result with --out, as --json prints it. */

@@ -73,6 +73,9 @@ export interface ScanOptions extends ReadOptions {
   readonly reuse?: boolean;
 }
 
+/** Which rows of one column family, in which order, and how many. */
+export type RowRange = Omit<ScanOptions, 'snapshot' | 'version'>;
+
 /** The lower bound of each family byte. Ranges share these arrays, so they must not be modified. */
 const FAMILY_BOUNDS = Array.from({ length: 256 }, (_, family) => Uint8Array.of(family));
 

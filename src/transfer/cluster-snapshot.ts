@@ -11,12 +11,13 @@ import type { ReachedCluster } from '../client/reach-cluster.js';
 import { atWallTime, scanInRegion } from '../client/scan-in-region.js';
 import { keyRangeOf } from '../engine/key-range.js';
 import { COLLECTION_FAMILIES } from '../engine/key.js';
-import type { ReadOptions } from '../engine/requests.js';
+import type { StoredRow } from '../engine/read/row.js';
+import type { ReadOptions, RowRange } from '../engine/requests.js';
 import { familyOf, REPLICATED_SYSTEM_FAMILY } from '../requests/families.js';
 import type { Result } from '../rpc/messages/calls.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../rpc/messages/cluster-record.js';
 import type { ReadSnapshot, ScanCall } from '../rpc/messages/kv.js';
-import type { RowRange, RowSnapshot, StoredRow } from './rows/row-store.js';
+import type { RowSnapshot } from './rows/row-store.js';
 
 export class ClusterRowSnapshot implements RowSnapshot {
   readonly notes = { columnFamily: REPLICATED_SYSTEM_FAMILY };

@@ -7,6 +7,8 @@
 import { compareArrays, EMPTY_BYTES } from '../base/bytes/bytes.js';
 import { containsKey } from '../base/key-range.js';
 import { keyAfter, keyRangeOf } from '../engine/key-range.js';
+import type { StoredRow } from '../engine/read/row.js';
+import type { RowRange } from '../engine/requests.js';
 import { collectionIdOf, elementSpan, isLocalId } from '../redis/keyspace/element-keys.js';
 import { dueKey, ownerKey } from '../redis/keyspace/ownership.js';
 import {
@@ -17,7 +19,7 @@ import {
   type RowSpan,
 } from '../redis/keyspace/row-keys.js';
 import { isLocalRow, scanRows } from './export-rows.js';
-import type { RowPages, RowRange, RowSnapshot, StoredRow } from './rows/row-store.js';
+import type { RowPages, RowSnapshot } from './rows/row-store.js';
 
 /** Keys are kept as Latin-1 strings, which are compact and sort like their bytes. */
 const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin1');

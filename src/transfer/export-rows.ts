@@ -6,12 +6,13 @@
 
 import { boundsOf } from '../engine/key-range.js';
 import { FAMILY_DEFAULT } from '../engine/key.js';
+import type { StoredRow } from '../engine/read/row.js';
 import { familyOfRow, rowOfStored, storedKeyOfRow, storedSpanOf } from '../redis/backend/local-rows.js';
 import { idOfElementRow } from '../redis/keyspace/element-keys.js';
 import { isOwnerRow } from '../redis/keyspace/ownership.js';
 import { isInSection, LIBRARY_ROWS, type RowSpan } from '../redis/keyspace/row-keys.js';
 import { nameOfFamily } from '../requests/families.js';
-import type { RowSnapshot, RowStore, RowWrite, StoredRow } from './rows/row-store.js';
+import type { RowSnapshot, RowStore, RowWrite } from './rows/row-store.js';
 
 /**
  * True for an element row or an owner row of a local collection. A malformed key in their sections is an ordinary row.

@@ -13,8 +13,8 @@ import type { EntryCursor } from '../engine/iterators/entry-cursor.js';
 import { type RowMaker, userKey } from '../engine/read/row.js';
 import type { Scan } from '../engine/read/scan.js';
 import { ValueMemory } from '../engine/read/value-memory.js';
+import type { RowRange } from '../engine/requests.js';
 import { rowBytesOf } from '../engine/sst/size-samples.js';
-import type { RowRange } from './rows/row-store.js';
 
 export interface LargeKey {
   readonly key: Uint8Array;

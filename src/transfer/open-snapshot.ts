@@ -1,9 +1,10 @@
 /** Opens the snapshot that an export reads: of a cluster, of one of its stores, or of an embedded database. */
 
 import { MEMBER_MODES, readMode } from '../engine/files/mode-file.js';
+import type { RowRange } from '../engine/requests.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { openRowsToRead, type RowPlace, workdirOf } from './rows/open-rows.js';
-import type { RowRange, RowSnapshot } from './rows/row-store.js';
+import type { RowSnapshot } from './rows/row-store.js';
 import type { StoreGaps } from './store-snapshot.js';
 
 export interface ExportSource extends RowSnapshot {

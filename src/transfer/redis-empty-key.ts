@@ -3,23 +3,11 @@
  * column family (docs/internals/redis.md). It is distinct from the plain empty key, and a database may have both.
  */
 
-import { isEmptyRange } from '../base/key-range.js';
-import { REDIS_EMPTY_KEY } from '../engine/digest/empty-key.js';
-import { keyRangeOf } from '../engine/key-range.js';
+import { asRedisRow, coversEmptyKey, REDIS_EMPTY_KEY } from '../engine/digest/empty-key.js';
+import type { StoredRow } from '../engine/read/row.js';
+import type { RowRange } from '../engine/requests.js';
 import { REPLICATED_SYSTEM_FAMILY } from '../requests/families.js';
-import type { RowRange, RowSnapshot, StoredRow } from './rows/row-store.js';
-
-/** True if an ascending scan of this range starts at the empty key of the default column family. */
-export function coversEmptyKey(range: RowRange): boolean {
-  const { columnFamily = 'default', limit } = range;
-  const keys = keyRangeOf(range);
-  return columnFamily === 'default' && limit !== 0 && !keys.start?.length && !isEmptyRange(keys);
-}
-
-/** The stored row as an export shows it. */
-export function asRedisRow<R extends StoredRow>(row: R): R & { readonly isRedis: true } {
-  return { ...row, key: new Uint8Array(0), isRedis: true };
-}
+import type { RowSnapshot } from './rows/row-store.js';
 
 /** Yields the rows of a range in ascending order, preceded by the empty Redis key if the range covers it. */
 export async function* exportedPages(

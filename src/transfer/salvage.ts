@@ -15,7 +15,7 @@ import type { UserRange } from '../base/key-range.js';
 import { MIB } from '../base/limits.js';
 import type { Core } from '../engine/core.js';
 import { Db } from '../engine/db.js';
-import { REDIS_EMPTY_KEY } from '../engine/digest/empty-key.js';
+import { asRedisRow, coversEmptyKey, REDIS_EMPTY_KEY } from '../engine/digest/empty-key.js';
 import { readMode, STANDALONE, wrongMode } from '../engine/files/mode-file.js';
 import { limitOfWorkdir } from '../engine/files/workdir-access.js';
 import { withBadSectors } from '../engine/inspect/bad-sectors.js';
@@ -26,8 +26,9 @@ import { newerManifest } from '../engine/inspect/salvage-sources.js';
 import { type LossListener, Salvage, type SalvagedRow } from '../engine/inspect/salvage.js';
 import { DATA_FAMILIES } from '../engine/key.js';
 import type { FamilyName } from '../engine/options.js';
+import type { StoredRow } from '../engine/read/row.js';
 import { openFor } from '../engine/recovery/recovery.js';
-import { rangeOf } from '../engine/requests.js';
+import { rangeOf, type RowRange } from '../engine/requests.js';
 import { unlockCorruptWorkdir } from '../engine/unlock-workdir.js';
 import { FORMAT_REDIS_7_4 } from '../engine/write/format-gate.js';
 import { createNodeEnv } from '../env/node-env.js';
@@ -36,8 +37,6 @@ import { FORMAT_VERSION_COMPATIBLE } from '../log/format-version.js';
 import { corruptionHint } from '../raftstore/repair/corruption-hint.js';
 import { familyOf, nameOfFamily, SYSTEM_FAMILY } from '../requests/families.js';
 import type { BatchInput } from '../requests/types.js';
-import { asRedisRow, coversEmptyKey } from './redis-empty-key.js';
-import type { RowRange, StoredRow } from './rows/row-store.js';
 
 /** What could not be read, and what that means for the rest. */
 export interface SalvageReport {

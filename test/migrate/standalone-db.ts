@@ -3,6 +3,7 @@
 import type { Prng } from '../../src/base/prng.js';
 import { type Db, openDb } from '../../src/engine/db.js';
 import type { FamilyName } from '../../src/engine/options.js';
+import type { StoredRow } from '../../src/engine/read/row.js';
 import type { ReplicaIds } from '../../src/migrate/init.js';
 import { initWorkdir, rollBackWorkdir } from '../../src/migrate/migrate-workdir.js';
 import { openStore, type OpenedStore } from '../../src/raftstore/lifecycle/open-store.js';
@@ -11,7 +12,6 @@ import { silentTransport } from '../../src/rpc/net/silent-transport.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import { SimClock } from '../../src/sim/env/sim-clock.js';
 import type { SimEnv } from '../../src/sim/env/sim-env.js';
-import type { StoredRow } from '../../src/transfer/rows/row-store.js';
 import { createDbEnv, TINY } from '../engine/db-fixture.js';
 import { putCall } from '../raftstore/store-group.js';
 import { requestFor } from '../rpc/request-for.js';

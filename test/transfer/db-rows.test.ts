@@ -2,8 +2,9 @@
 
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../src/engine/db.js';
+import type { StoredRow } from '../../src/engine/read/row.js';
 import { DbRows } from '../../src/transfer/rows/db-rows.js';
-import type { RowStore, StoredRow } from '../../src/transfer/rows/row-store.js';
+import type { RowStore } from '../../src/transfer/rows/row-store.js';
 import { createDbEnv } from '../engine/db-fixture.js';
 import { LocalMachine } from '../members/local-machine.js';
 import { rowStoreCases } from './row-store-cases.js';

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
+import type { RowRange } from '../../src/engine/requests.js';
 import { EMPTY_KEY } from '../../src/redis/backend/embedded/layout.js';
 import { REPLICATED_SYSTEM_FAMILY, SYSTEM_FAMILY } from '../../src/requests/families.js';
 import { exportedPages } from '../../src/transfer/redis-empty-key.js';
 import { DbRows } from '../../src/transfer/rows/db-rows.js';
-import type { RowRange } from '../../src/transfer/rows/row-store.js';
 import { serve } from '../redis/backend/embedded/backend-fixture.js';
 
 it.each([

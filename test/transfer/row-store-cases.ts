@@ -1,7 +1,9 @@
 /** The conformance tests for every RowStore. `open` returns an empty store and its clock. */
 
 import { expect, it } from 'vitest';
-import type { RowRange, RowStore, StoredRow } from '../../src/transfer/rows/row-store.js';
+import type { StoredRow } from '../../src/engine/read/row.js';
+import type { RowRange } from '../../src/engine/requests.js';
+import type { RowStore } from '../../src/transfer/rows/row-store.js';
 import { utf8 } from '../support/utf8.js';
 
 interface OpenedStore {

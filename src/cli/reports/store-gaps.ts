@@ -4,8 +4,9 @@ import { NokvError } from '../../base/errors.js';
 import { describeRange, type UserRange } from '../../base/key-range.js';
 import { formatTime } from '../../base/text/time-text.js';
 import { formatCount, formatCountOf } from '../../base/text/units.js';
+import type { RowRange } from '../../engine/requests.js';
 import type { ExportSource } from '../../transfer/open-snapshot.js';
-import type { RowPages, RowRange } from '../../transfer/rows/row-store.js';
+import type { RowPages } from '../../transfer/rows/row-store.js';
 import type { StoreGaps } from '../../transfer/store-snapshot.js';
 import { formatKey, type KeyFormat } from '../format/key-format.js';
 

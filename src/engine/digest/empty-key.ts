@@ -4,9 +4,13 @@
  * an empty key. Its version is not digested, because the move rewrites it.
  */
 
+import { isEmptyRange } from '../../base/key-range.js';
 import { SEQ_MAX } from '../../base/limits.js';
+import { keyRangeOf } from '../key-range.js';
 import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM, FAMILY_SYSTEM, KEY_TERMINATOR } from '../key.js';
 import type { EntryReader } from '../read/entry-reader.js';
+import type { StoredRow } from '../read/row.js';
+import type { RowRange } from '../requests.js';
 import { NO_ROWS, RowDigest, type RowTotals } from './row-digest.js';
 
 export const REDIS_EMPTY_KEY = new TextEncoder().encode('redis/empty');
@@ -28,4 +32,16 @@ export function digestEmptyKey(reader: EntryReader, atMs: number, versionMax = S
     return digest;
   }
   return NO_ROWS;
+}
+
+/** True if an ascending scan of this range starts at the empty key of the default column family. */
+export function coversEmptyKey(range: RowRange): boolean {
+  const { columnFamily = 'default', limit } = range;
+  const keys = keyRangeOf(range);
+  return columnFamily === 'default' && limit !== 0 && !keys.start?.length && !isEmptyRange(keys);
+}
+
+/** The stored row as an export shows it. */
+export function asRedisRow<R extends StoredRow>(row: R): R & { readonly isRedis: true } {
+  return { ...row, key: new Uint8Array(0), isRedis: true };
 }

@@ -7,8 +7,10 @@
 import type { EncodingRecord } from '../../encoding/encoding-record.js';
 import type { EncodingName } from '../../encoding/encoding.js';
 import type { FamilyName } from '../../engine/options.js';
+import type { StoredRow } from '../../engine/read/row.js';
+import type { RowRange } from '../../engine/requests.js';
 import type { JsonParts, PrintedRow } from '../lines/row-line.js';
-import type { RowRange, RowSnapshot, RowStore, StoredRow } from '../rows/row-store.js';
+import type { RowSnapshot, RowStore } from '../rows/row-store.js';
 
 export interface EncodingFlags {
   /** The names of a collection and its ancestors, outermost first. */

@@ -8,9 +8,10 @@ import { METADATA_NAME } from '../../base/rows/metadata-key.js';
 import { readableKey } from '../../base/text/escaped-text.js';
 import { behindName, collectionPrefix, innerPrefix, isCollectionKey } from '../../encoding/collection-prefix.js';
 import type { FamilyName } from '../../engine/options.js';
+import type { StoredRow } from '../../engine/read/row.js';
+import type { RowRange } from '../../engine/requests.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import { isInternalName, META_NAME, ROWS_NAME } from '../../indexes/format/layout.js';
-import type { RowRange, StoredRow } from '../rows/row-store.js';
 import type { EncodingFlags, RowSource, ShownRange } from './app-view.js';
 
 /** The names of a collection and its ancestors, outermost first. The empty path is the database itself. */

@@ -11,9 +11,9 @@ import { BYTES, type EncodingName } from '../../encoding/encoding.js';
 import { RowFormat } from '../../encoding/row-format.js';
 import { decodeUtf8 } from '../../encoding/utf8.js';
 import type { FamilyName } from '../../engine/options.js';
+import type { StoredRow } from '../../engine/read/row.js';
 import { compactJson, withLargeIntegers } from '../lines/json-text.js';
 import { fieldBytes } from '../lines/row-line.js';
-import type { StoredRow } from '../rows/row-store.js';
 import {
   type DecodedRow,
   type EncodingFlags,

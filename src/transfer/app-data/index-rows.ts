@@ -2,10 +2,11 @@
 
 import { assert } from '../../base/assert.js';
 import { NokvError } from '../../base/errors.js';
+import type { StoredRow } from '../../engine/read/row.js';
 import type { DefinedRows } from '../../indexes/defined-rows.js';
 import type { ByteTransaction } from '../../indexes/host.js';
 import { definedPaths, openDefined, openIndex } from '../../indexes/tools/tools.js';
-import { placeOf, type RowStore, type StoredRow } from '../rows/row-store.js';
+import { placeOf, type RowStore } from '../rows/row-store.js';
 import { grantedKeysOf } from './collection-grants.js';
 import { type CollectionPath, comparePaths, formatPath } from './collections.js';
 import { parseTaggedJson } from './tagged-json.js';

@@ -13,6 +13,7 @@
 import { isUtf8 } from 'node:buffer';
 import { asBuffer } from '../../base/bytes/bytes.js';
 import { MIB } from '../../base/limits.js';
+import type { StoredRow } from '../../engine/read/row.js';
 import type { View } from '../../redis/backend.js';
 import { ChunkedString } from '../../redis/keyspace/chunked-string.js';
 import { Collection, type CollectionHost } from '../../redis/keyspace/collection.js';
@@ -23,7 +24,6 @@ import { Stream } from '../../redis/types/stream/stream.js';
 import { MemberTable } from '../../redis/types/table/member-table.js';
 import { namesIn, slotCount } from '../../redis/types/table/table-slots.js';
 import { SortedSet } from '../../redis/types/zset/sorted-set.js';
-import type { StoredRow } from '../rows/row-store.js';
 
 const JSON_BYTES_MAX = 128 * MIB;
 const PORTION_ELEMENTS = 1024;

@@ -10,6 +10,7 @@ import { KEY_BYTES_MAX } from '../../base/limits.js';
 import { readableKey } from '../../base/text/escaped-text.js';
 import { formatBytes } from '../../base/text/units.js';
 import { boundsOf, keyRangeOf } from '../../engine/key-range.js';
+import type { StoredRow } from '../../engine/read/row.js';
 import { NodeClock } from '../../env/node-clock.js';
 import { memorySize } from '../../env/node-host.js';
 import { collectionIdOf, elementSpan } from '../../redis/keyspace/element-keys.js';
@@ -19,7 +20,6 @@ import { databaseOf, keyOfRow, rowKeyOf, spansOf } from '../../redis/keyspace/ro
 import { RedisError } from '../../redis/protocol/reply.js';
 import { scanRows } from '../export-rows.js';
 import { readRedisRow } from '../redis-empty-key.js';
-import type { StoredRow } from '../rows/row-store.js';
 import type { AppView, RowSource, ShownPages, ShownRange, ShownRow } from './app-view.js';
 import { contentOf } from './redis-content.js';
 

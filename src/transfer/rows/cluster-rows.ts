@@ -3,13 +3,14 @@
 import { SerialQueue } from '../../base/serial-queue.js';
 import type { ClusterClient } from '../../client/cluster-client.js';
 import type { AsOf } from '../../client/options.js';
-import type { ReadOptions } from '../../engine/requests.js';
+import type { StoredRow } from '../../engine/read/row.js';
+import type { ReadOptions, RowRange } from '../../engine/requests.js';
 import { REPLICATED_SYSTEM_FAMILY } from '../../requests/families.js';
 import type { DeleteOptions, PutOptions } from '../../requests/types.js';
 import { CLUSTER_VERSION_MIN, CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../rpc/messages/cluster-record.js';
 import { WRITE_BYTES_MAX } from '../../rpc/messages/kv.js';
 import { type RegionStreams, withRetries } from './region-streams.js';
-import type { ImportNotes, RowRange, RowSnapshot, RowStore, RowWrite, StoredRow } from './row-store.js';
+import type { ImportNotes, RowSnapshot, RowStore, RowWrite } from './row-store.js';
 import { readsOf } from './transaction-reads.js';
 
 export class ClusterRows implements RowStore {

@@ -3,12 +3,13 @@
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { Db } from '../../engine/db.js';
 import type { DbIterator } from '../../engine/read/db-iterator.js';
-import type { ReadOptions } from '../../engine/requests.js';
+import type { StoredRow } from '../../engine/read/row.js';
+import type { ReadOptions, RowRange } from '../../engine/requests.js';
 import { FORMAT_REDIS_7_4 } from '../../engine/write/format-gate.js';
 import type { OpenCollections } from '../../indexes/open-collections.js';
 import { familyOf, SYSTEM_FAMILY } from '../../requests/families.js';
 import type { DeleteOptions, PutOptions, WriteOptions } from '../../requests/types.js';
-import type { ImportNotes, RowRange, RowStore, RowWrite, StoredRow } from './row-store.js';
+import type { ImportNotes, RowStore, RowWrite } from './row-store.js';
 
 /** A page ends with the row that reaches either limit. */
 export const PAGE_ROWS = 256;

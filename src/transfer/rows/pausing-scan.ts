@@ -6,11 +6,11 @@
 import { SCAN_PAUSED } from '../../engine/async/async-steps.js';
 import type { Db } from '../../engine/db.js';
 import type { EntryCursor } from '../../engine/iterators/entry-cursor.js';
-import { type RowMaker, userKey, type ValueCopier } from '../../engine/read/row.js';
+import { type RowMaker, type StoredRow, userKey, type ValueCopier } from '../../engine/read/row.js';
 import type { Scan } from '../../engine/read/scan.js';
 import { ValueMemory } from '../../engine/read/value-memory.js';
+import type { RowRange } from '../../engine/requests.js';
 import { PAGE_BYTES, PAGE_ROWS } from './db-rows.js';
-import type { RowRange, StoredRow } from './row-store.js';
 
 /** Yields the same pages as `DbRows.scan`. @throws (rejects) the reason of `signal`, after a pause; as `Db.scan` */
 export async function* scanWithPauses(

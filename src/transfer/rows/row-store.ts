@@ -6,18 +6,9 @@
 
 import { assert } from '../../base/assert.js';
 import type { FamilyName } from '../../engine/options.js';
-import type { Row } from '../../engine/read/row.js';
-import type { ReadOptions, ScanOptions } from '../../engine/requests.js';
+import type { StoredRow } from '../../engine/read/row.js';
+import type { ReadOptions, RowRange } from '../../engine/requests.js';
 import type { BatchInput, DeleteOptions, PutOptions, WriteOptions } from '../../requests/types.js';
-
-/** A row, owned by the receiver. */
-export interface StoredRow extends Row {
-  /** The expiry time in wall-clock milliseconds, or 0 if the row never expires. */
-  readonly expiresAt: number;
-}
-
-/** Which rows of one column family, in which order, and how many. */
-export type RowRange = Omit<ScanOptions, 'snapshot' | 'version'>;
 
 /** For `for await`, which takes either. */
 export type RowPages = Iterable<readonly StoredRow[]> | AsyncIterable<readonly StoredRow[]>;

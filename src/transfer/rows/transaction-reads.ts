@@ -1,7 +1,8 @@
 /** Presents the reads of a transaction, of a database or of a cluster, like those of a RowStore. */
 
-import type { ReadOptions } from '../../engine/requests.js';
-import type { RowRange, RowSnapshot, StoredRow } from './row-store.js';
+import type { StoredRow } from '../../engine/read/row.js';
+import type { ReadOptions, RowRange } from '../../engine/requests.js';
+import type { RowSnapshot } from './row-store.js';
 
 /** The number of rows per page of a scan. */
 const PAGE_ROWS = 256;

@@ -10,6 +10,7 @@ import { parseText } from '../../cli/format/key-format.js';
 import { isCollectionKey } from '../../encoding/collection-prefix.js';
 import { RECORD_FIELDS } from '../../encoding/encoding-record.js';
 import { boundsOf, keyRangeOf } from '../../engine/key-range.js';
+import type { StoredRow } from '../../engine/read/row.js';
 import type { DefinedRows } from '../../indexes/defined-rows.js';
 import { isInternalName } from '../../indexes/format/layout.js';
 import { isHead, typeOfValue } from '../../redis/keyspace/head.js';
@@ -21,7 +22,7 @@ import { countIndex, openCollection, queryIndex } from '../../transfer/app-data/
 import { withEncodings } from '../../transfer/app-data/recorded-encodings.js';
 import type { RowFilter } from '../../transfer/filter/row-filter.js';
 import { encodeRow } from '../../transfer/lines/row-line.js';
-import type { RowStore, StoredRow } from '../../transfer/rows/row-store.js';
+import type { RowStore } from '../../transfer/rows/row-store.js';
 import { VALUE_BYTES_MAX } from '../shared/limits.js';
 import type { Place, PlaceInfo, Query, RowCount } from '../shared/messages.js';
 import { guessEncodings } from './guess-encodings.js';

@@ -8,6 +8,7 @@ import { asBuffer } from '../../base/bytes/bytes.js';
 import { readableKey } from '../../base/text/escaped-text.js';
 import { RECORD_FIELDS } from '../../encoding/encoding-record.js';
 import { coderOf } from '../../encoding/encoding.js';
+import type { StoredRow } from '../../engine/read/row.js';
 import {
   SAMPLE_ROWS,
   sampleEncodings,
@@ -17,7 +18,6 @@ import {
   type SampleSource,
 } from '../../transfer/app-data/encoding-sample.js';
 import { formatTaggedJson } from '../../transfer/app-data/tagged-json.js';
-import type { StoredRow } from '../../transfer/rows/row-store.js';
 import { cut } from '../shared/json-tree.js';
 import { CELL_LENGTH_MAX, VALUE_BYTES_MAX } from '../shared/limits.js';
 import type { Doubt, EncodingName, Place, PlaceInfo } from '../shared/messages.js';

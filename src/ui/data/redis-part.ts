@@ -1,6 +1,7 @@
 /** Reads one page of a Redis value of any size. It fetches only the element rows that the page needs. */
 
 import { NokvError } from '../../base/errors.js';
+import type { StoredRow } from '../../engine/read/row.js';
 import type { View } from '../../redis/backend.js';
 import { ChunkedString } from '../../redis/keyspace/chunked-string.js';
 import { Collection, type CollectionHost } from '../../redis/keyspace/collection.js';
@@ -9,7 +10,6 @@ import { RedisError } from '../../redis/protocol/reply.js';
 import type { RowSource } from '../../transfer/app-data/app-view.js';
 import { elementsOf } from '../../transfer/app-data/redis-content.js';
 import { readRow } from '../../transfer/export-rows.js';
-import type { StoredRow } from '../../transfer/rows/row-store.js';
 import { PART_BYTES, PART_ELEMENTS, VALUE_BYTES_MAX } from '../shared/limits.js';
 import type { ValuePart } from '../shared/messages.js';
 import type { ShownValue } from './table.js';

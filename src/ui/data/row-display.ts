@@ -1,8 +1,8 @@
 /** Converts a stored row into a row of the table, or into the content of the panel. */
 
 import { asBuffer } from '../../base/bytes/bytes.js';
+import type { StoredRow } from '../../engine/read/row.js';
 import { NODE_HASHES } from '../../env/node-hashes.js';
-import type { StoredRow } from '../../transfer/rows/row-store.js';
 import { cellOf, cut, parseTree, typed } from '../shared/json-tree.js';
 import { CELL_LENGTH_MAX, COLUMNS_MAX } from '../shared/limits.js';
 import type { ListedRow, RowDetail } from '../shared/messages.js';

@@ -7,12 +7,13 @@
 import type { Clock } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { formatBytes } from '../../base/text/units.js';
+import type { StoredRow } from '../../engine/read/row.js';
 import type { ByteTransaction } from '../../indexes/host.js';
 import { hostOf } from '../../indexes/tools/tools.js';
 import { fixedExpiry } from '../../indexes/write/writes.js';
 import { isHead } from '../../redis/keyspace/head.js';
 import { definedWriterOf, plainCheckOf } from '../../transfer/app-data/definitions.js';
-import { placeOf, type RowStore, type StoredRow } from '../../transfer/rows/row-store.js';
+import { placeOf, type RowStore } from '../../transfer/rows/row-store.js';
 import { cut } from '../shared/json-tree.js';
 import { VALUE_BYTES_MAX } from '../shared/limits.js';
 import type { Calls, Edit, LastEdit, Place, Preview, Problem, RowDetail } from '../shared/messages.js';

@@ -4,9 +4,9 @@
 
 import type { UserRange } from '../../base/key-range.js';
 import { keyAfter } from '../../engine/key-range.js';
+import type { StoredRow } from '../../engine/read/row.js';
 import type { ViewFlags } from '../../transfer/app-data/app-view.js';
 import type { RowFilter } from '../../transfer/filter/row-filter.js';
-import type { StoredRow } from '../../transfer/rows/row-store.js';
 import type { PlaceInfo, Query, RowCount, ValueForm, ValuePart } from '../shared/messages.js';
 
 export interface FoundRow extends StoredRow {

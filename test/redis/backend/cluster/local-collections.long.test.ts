@@ -14,7 +14,7 @@ import { restoreIntoCluster } from '../../../../src/cluster-backup/restore/resto
 import { openDb } from '../../../../src/engine/db.js';
 import { openInspection } from '../../../../src/engine/inspect/open-inspection.js';
 import { Salvage } from '../../../../src/engine/inspect/salvage.js';
-import { rangeOf } from '../../../../src/engine/requests.js';
+import { rangeOf, type RowRange } from '../../../../src/engine/requests.js';
 import { createNodeEnv } from '../../../../src/env/node-env.js';
 import { digestDatabase } from '../../../../src/migrate/digest-database.js';
 import { initWorkdir, rollBackWorkdir } from '../../../../src/migrate/migrate-workdir.js';
@@ -42,7 +42,7 @@ import { exportedPages } from '../../../../src/transfer/redis-empty-key.js';
 import { KeyWriter } from '../../../../src/transfer/redis-import/key-writer.js';
 import { ClusterRows } from '../../../../src/transfer/rows/cluster-rows.js';
 import { DbRows } from '../../../../src/transfer/rows/db-rows.js';
-import type { RowRange, RowSnapshot, RowStore } from '../../../../src/transfer/rows/row-store.js';
+import type { RowSnapshot, RowStore } from '../../../../src/transfer/rows/row-store.js';
 import { repairWorkdir } from '../../../../src/transfer/salvage.js';
 import { StoreSnapshot } from '../../../../src/transfer/store-snapshot.js';
 import { FollowedWorld } from '../../../cluster-backup/followed-world.js';
