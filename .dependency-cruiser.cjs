@@ -3,44 +3,61 @@
  * test/tidy.test.ts lists the subfolders that may import each other.
  */
 
-/** The top-level folders, lowest first. A folder may import only from folders that come before it. */
+/**
+ * The folders, lowest first. A folder may import only from those that come before it. A subfolder that is not listed
+ * counts as a part of its parent.
+ */
 const LAYERS = [
   'base', // bytes, errors, limits, and the Env interfaces
-  'auth', // users, roles, logins and the audit log
-  'log', // framing of record logs
-  'encoding', // key and value encodings
-  'requests', // the types and checks of what callers pass in, for the embedded database and the client
+  'base/record-log', // framing of record logs
+  'base/arguments', // the types and checks of what callers pass in, for the embedded database and the client
+  'base/auth', // users, roles, logins and the audit log
   'engine', // the LSM engine
-  'paging', // the cursors of `page`, for the embedded database and the client
-  'locks', // locks and leader election, for the embedded database and the client
-  'lists', // `find`, `live` and filtered counts, for the embedded database and the client
-  'indexes', // defined collections and their indexes, for the embedded database and the client
-  'views', // the calls with encodings, for the embedded database and the client
   'env', // Env on the real machine
-  'metrics', // the HTTP endpoint, Prometheus text, the profiler
+  'env/metrics', // the HTTP endpoint, Prometheus text, the profiler
   'backup', // backup targets and formats, the change log and restore
-  'members', // one embedded database that several processes share
-  'api', // `open`, its handles and the public types
-  'index.ts', // what `import 'nokv'` exports
   'raft', // consensus and the Raft log
-  'rpc', // messages, codecs, connections
-  'raftstore', // regions and their replicas on one store
-  'config', // the topology file, secrets and certificates
-  'client', // the cluster client and cluster administration
-  'pd', // the placement driver
+  'cluster/rpc', // messages, codecs, connections
+  'cluster/raftstore', // regions and their replicas on one store
+  'cluster/pd', // the placement driver
+  'cluster/config', // the topology file, secrets and certificates
+  'library/encoding', // key and value encodings
+  'library/locks', // locks and leader election
+  'library/queries', // `page`, `find`, `live` and filtered counts
+  'library/indexes', // defined collections and their indexes
+  'library/handles', // the calls with encodings
+  'library/types', // the public types that both shapes share
+  'library/multi-process', // one embedded database that several processes share
+  'library/embedded', // `open` and its handles
+  'library/client', // `connect` and cluster administration
+  'library/level', // the abstract-level adapter
+  'library/keyv', // the Keyv adapter
+  'index.ts', // what `import 'nokv'` exports
   'redis', // the Redis gateway and its backends
-  'cluster-backup', // backup and restore of clusters, undo
-  'node', // composition of a store node, a PD node and a Redis node
-  'transfer', // the rows of the data commands, import, export and salvage
-  'diagnose', // surveys, the doctor's checks, explanations, inspection of workdirs
-  'playground', // a cluster on one machine
-  'migrate', // from an embedded database to a cluster
-  'level', // the abstract-level adapter
-  'keyv', // the Keyv adapter
-  'bench', // benchmarks
-  'sim', // the deterministic simulator
+  'server/access', // the permission checks of a node
+  'server/redis', // the process of `nokv redis`
+  'server/store', // the process of `nokv serve`
+  'server/pd', // the process of `nokv pd`
+  'tools/json-lines', // reading and writing JSON Lines
+  'tools/csv', // reading and writing CSV
+  'tools/row-store', // the stored rows of either shape, for the data commands
+  'tools/decoded-rows', // those rows as the application sees them
+  'tools/filter', // conditions on rows
+  'tools/merge', // changes of single fields
+  'tools/import',
+  'tools/export',
+  'tools/sst', // building and ingesting tables
+  'tools/redis-import', // RDB files, AOF files and live Redis servers
+  'tools/cluster-backup', // backup and restore of clusters
+  'tools/undo',
+  'tools/diagnose', // surveys, the doctor's checks, explanations, inspection of workdirs
+  'tools/repair', // collections after a repair or a recovery
+  'tools/local-cluster', // a cluster on one machine
+  'tools/migrate', // from an embedded database to a cluster
+  'tools/bench',
+  'tools/sim', // the deterministic simulator
   'cli', // presentation of the command line
-  'ui', // the data browser of `nokv ui`: its server and its page
+  'cli/data-browser', // the server and the page of `nokv ui`
   'commands', // one file per command
 ];
 
@@ -53,7 +70,14 @@ const GATEWAY = 'redis/(?!backend/)';
 
 const rule = (name, comment, from, to) => ({ name, comment, severity: 'error', from, to });
 const anyOf = (paths) => `^src/(${paths.join('|')})`;
-const pathOf = (layer) => (layer.endsWith('.ts') ? `${layer.replace('.', '\\.')}$` : `${layer}/`);
+
+/** Returns the pattern of a layer's files, without its subfolders that are layers of their own. */
+function pathOf(layer) {
+  if (layer.endsWith('.ts')) return `${layer.replace('.', '\\.')}$`;
+  const inner = LAYERS.filter((other) => other.startsWith(`${layer}/`)).map((other) => other.slice(layer.length + 1));
+  return inner.length === 0 ? `${layer}/` : `${layer}/(?!${inner.map((name) => `${name}/`).join('|')})`;
+}
+const [BASE, ENV] = ['base', 'env'].map(pathOf);
 
 /** Files below `path` import only from each other and from `allowed`. `filter` narrows the imports that count. */
 const only = (path, allowed, comment, filter = {}) =>
@@ -70,7 +94,7 @@ const layerRules = [
   ),
   rule(
     'every-folder-is-a-layer',
-    'Add a new top-level folder to LAYERS.',
+    'Add a new folder to LAYERS.',
     { path: '^src/', pathNot: anyOf(LAYERS.map(pathOf)) },
     {},
   ),
@@ -78,116 +102,137 @@ const layerRules = [
 
 /** These parts see less than their layer allows. */
 const isolationRules = [
-  only('encoding/', ['base/'], 'Encodings serve the embedded database and the client alike.'),
-  only('requests/', ['base/'], 'Requests serve the embedded database and the client alike.'),
-  only('engine/', ['base/', 'log/', 'requests/'], 'The engine gets clock, disk and workers through Env.'),
-  only('env/(?!workers/worker-entry)', ['base/', 'env/'], 'Only the worker entry runs engine jobs.'),
+  only('library/encoding/', [BASE], 'Encodings serve the embedded database and the client alike.'),
+  only('base/arguments/', [BASE], 'Requests serve the embedded database and the client alike.'),
   only(
-    'locks/',
-    ['base/', 'requests/', 'engine/txn/attempts\\.ts$'],
+    'engine/',
+    [BASE, 'base/record-log/', 'base/arguments/'],
+    'The engine gets clock, disk and workers through Env.',
+  ),
+  only('env/(?!workers/worker-entry|metrics/)', [BASE, ENV], 'Only the worker entry runs engine jobs.'),
+  only(
+    'library/locks/',
+    [BASE, 'base/arguments/', 'engine/txn/attempts\\.ts$'],
     'Locks reach a database or a cluster only through LockHost.',
   ),
   only(
-    'lists/',
-    [...['base/', 'encoding/', 'requests/', 'paging/'], ...['locks/local-events\\.ts$', 'engine/key-range\\.ts$']],
+    'library/queries/',
+    [
+      ...[BASE, 'library/encoding/', 'base/arguments/'],
+      ...['library/locks/local-events\\.ts$', 'engine/(key-range|requests)\\.ts$'],
+    ],
     'Lists reach a database or a cluster only through RowSource and LiveHost.',
   ),
   only(
-    'indexes/(?!embedded/)',
+    'library/indexes/(?!embedded/)',
     [
-      ...['base/', 'encoding/', 'requests/', 'paging/', 'lists/'],
+      ...[BASE, 'library/encoding/', 'base/arguments/', 'library/queries/'],
       'engine/(requests|key-range|shown-key|txn/attempts|txn/modify[a-z-]*)\\.ts$',
     ],
     'Indexes reach a database or a cluster only through IndexHost. Only indexes/embedded knows the write queue.',
   ),
   only(
-    'views/',
+    'library/handles/',
     [
-      'base/',
-      'encoding/',
-      'requests/',
-      'paging/',
-      'locks/',
-      'lists/',
-      'indexes/(?!embedded/)',
+      BASE,
+      'library/encoding/',
+      'base/arguments/',
+      'library/locks/',
+      'library/queries/',
+      'library/indexes/(?!embedded/)',
       'engine/(requests|key-range|txn/attempts|txn/modify[a-z-]*)\\.ts$',
     ],
-    'A view reaches a database or a cluster only through the interfaces of views/backend.ts.',
+    'A view reaches a database or a cluster only through the interfaces of library/handles/backend.ts.',
   ),
   rule(
     'shared-layers-encode-no-keys',
-    'These layers take only the types of read options from the requests of the engine. The shared checks are in src/requests.',
-    { path: anyOf(['paging/', 'views/', 'indexes/(?!embedded/|write/)']) },
+    'These layers take only the types of read options from the requests of the engine. The shared checks are in src/base/arguments.',
+    { path: anyOf(['library/queries/', 'library/handles/', 'library/indexes/(?!embedded/|write/)']) },
     { path: '^src/engine/requests\\.ts$', dependencyTypesNot: ['type-only'] },
   ),
   rule(
     'index-shapes-are-apart',
     'The embedded and the cluster parts of indexes do not import each other.',
-    { path: '^src/indexes/(embedded|cluster)/' },
-    { path: '^src/indexes/(embedded|cluster)/', pathNot: '^src/indexes/$1/' },
+    { path: '^src/library/indexes/(embedded|cluster)/' },
+    { path: '^src/library/indexes/(embedded|cluster)/', pathNot: '^src/library/indexes/$1/' },
   ),
-  only('raft/core/', ['base/'], 'The Raft core has no engine, disk or network.'),
-  only('raft/log/', ['base/', 'log/', 'raft/'], 'The Raft log does not use the engine.'),
-  only('rpc/', ['base/', 'auth/', 'raft/core/'], 'The RPC layer reaches a store only through StoreService.'),
+  only('raft/core/', [BASE], 'The Raft core has no engine, disk or network.'),
+  only('raft/log/', [BASE, 'base/record-log/', 'raft/'], 'The Raft log does not use the engine.'),
+  only('cluster/rpc/', [BASE, 'base/auth/', 'raft/core/'], 'The RPC layer reaches a store only through StoreService.'),
   only(
-    'raftstore/',
-    ['base/', 'auth/', 'log/', 'requests/', 'engine/', 'raft/', 'rpc/'],
+    'cluster/raftstore/',
+    [BASE, 'base/auth/', 'base/record-log/', 'base/arguments/', 'engine/', 'raft/', 'cluster/rpc/'],
     'A store gets sockets and clocks through interfaces.',
   ),
   only(
-    'raftstore/region/',
-    ['base/', 'log/', 'raft/core/', 'engine/(batch|entry)\\.ts$'],
+    'cluster/raftstore/region/',
+    [BASE, 'base/record-log/', 'raft/core/', 'engine/(batch|entry)\\.ts$'],
     'Region metadata and entry formats are pure values.',
   ),
   only(
-    'client/(?!admin/)',
+    'library/client/(?!admin/)',
     [
-      ...['base/', 'auth/', 'env/', 'encoding/', 'locks/', 'rpc/', 'raft/core/', 'config/'],
+      ...[
+        BASE,
+        'base/auth/',
+        ENV,
+        'library/encoding/',
+        'library/locks/',
+        'cluster/rpc/',
+        'raft/core/',
+        'cluster/config/',
+      ],
       'engine/(requests|options|key|key-range|shown-key|txn/(attempts|guard-rows|modify[a-z-]*|wait-lines))\\.ts$',
-      ...['requests/', 'paging/', 'lists/', 'indexes/', 'views/'],
-      'api/(database|defined|overloads|view-types)\\.ts$',
+      ...['base/arguments/', 'library/queries/', 'library/indexes/', 'library/handles/'],
+      'library/types/',
     ],
     'The client shares only the checks of input and the common interface with the embedded database.',
   ),
   only(
-    'client/admin/',
-    [...['base/', 'auth/', 'env/', 'rpc/', 'config/', 'client/'], 'engine/(digest/|(options|key)\\.ts$)'],
+    'library/client/admin/',
+    [
+      ...[BASE, 'base/auth/', ENV, 'cluster/rpc/', 'cluster/config/', 'library/client/'],
+      'engine/(digest/|(options|key)\\.ts$)',
+    ],
     'Administration reaches stores only through RPCs.',
   ),
   only(
-    'pd/',
-    ['base/', 'auth/', 'engine/', 'raft/', 'rpc/', 'raftstore/'],
+    'cluster/pd/',
+    [BASE, 'base/auth/', 'engine/', 'raft/', 'cluster/rpc/', 'cluster/raftstore/'],
     'PD runs on the region of a store, and gets sockets through the RPC layer.',
   ),
+  only(GATEWAY, [BASE, 'base/auth/'], 'The gateway gets storage, sockets and clock as Backend, Connection and Env.'),
   only(
-    GATEWAY,
-    ['base/', 'auth/', 'metrics/latency-histogram\\.ts$'],
-    'The gateway gets storage, sockets and clock as Backend, Connection and Env.',
-  ),
-  only(
-    'cli/',
+    'cli/(?!data-browser/|shell/(key-candidates|shell-indexes|shell-store|shell-target)\\.ts$)',
     [
-      'base/',
+      BASE,
+      'cli/(?!data-browser/)',
       'env/(platform/(holder-name|processes|shells)|stop-file|node-keys)\\.ts$',
       // Decoding uses nothing of the machine. It is in `env` because `base` imports no package.
       'env/input-text\\.ts$',
       // A command loads this file only if it was given a key.
-      'config/key-file\\.ts$',
+      'cluster/config/key-file\\.ts$',
       // A command loads this file only after it has met corruption.
-      'diagnose/inspect/corruption-advice\\.ts$',
-      'metrics/stats-fields\\.ts$',
-      'diagnose/checks/diagnosis\\.ts$',
-      'raftstore/scrub/sweep-limits\\.ts$',
-      'transfer/import-format\\.ts$',
+      'tools/diagnose/inspect/corruption-advice\\.ts$',
+      'env/metrics/stats-fields\\.ts$',
+      'tools/diagnose/checks/diagnosis\\.ts$',
+      'cluster/raftstore/scrub/sweep-limits\\.ts$',
+      'tools/json-lines/import-format\\.ts$',
     ],
     'Every command loads the presentation layer, which needs only plain data and the rules of its process. A type loads no code.',
     { dependencyTypesNot: ['type-only'] },
   ),
-  only('ui/shared/', [], 'The page and its server both use these files.'),
+  only('cli/data-browser/shared/', [], 'The page and its server both use these files.'),
   only(
-    'ui/page/',
-    ['ui/shared/', 'pd/ui/format\\.ts$'],
+    'cli/data-browser/page/',
+    ['cli/data-browser/shared/', 'cluster/pd/ui/format\\.ts$'],
     'The page runs in a web browser, and reaches its server only through HTTP.',
+  ),
+  rule(
+    'embedded-database-needs-no-cluster',
+    'An application that opens a database loads nothing of the cluster. Only a salvage words the hints of a store.',
+    { path: anyOf(['library/(multi-process|embedded|handles|types)/']), pathNot: '/salvage\\.ts$' },
+    { path: anyOf(['cluster/', 'raft/']) },
   ),
   rule(
     'raft-core-sees-no-env',
@@ -205,7 +250,7 @@ const isolationRules = [
     'commands-are-thin',
     'A command calls a node, a tool or the public API, and not the environment.',
     { path: '^src/commands/' },
-    { path: '^src/env/', pathNot: '^src/env/input-text\\.ts$' },
+    { path: anyOf([ENV]), pathNot: '^src/env/input-text\\.ts$' },
   ),
 ];
 
@@ -214,14 +259,14 @@ const clientRules = [
   rule(
     'client-routing-is-lowest',
     'Routing sends single requests, and knows nothing of the writes and transactions that they belong to.',
-    { path: '^src/client/routing/' },
-    { path: '^src/client/', pathNot: '^src/client/routing/' },
+    { path: '^src/library/client/routing/' },
+    { path: '^src/library/client/', pathNot: '^src/library/client/routing/' },
   ),
   rule(
     'client-write-imports-routing',
     'The path of a write builds on routing. Transactions build on it.',
-    { path: '^src/client/write/' },
-    { path: '^src/client/', pathNot: '^src/client/(routing|write)/' },
+    { path: '^src/library/client/write/' },
+    { path: '^src/library/client/', pathNot: '^src/library/client/(routing|write)/' },
   ),
 ];
 
@@ -266,13 +311,13 @@ const packageRules = [
   rule(
     'only-bundled-packages',
     'Published code imports Node, optionalDependencies and the bundled packages. The benchmark loads its rivals lazily.',
-    { path: '^src/', pathNot: '^src/bench/' },
+    { path: '^src/', pathNot: '^src/tools/bench/' },
     { dependencyTypes: ['npm-dev', 'npm-no-pkg', 'npm-unknown'], pathNot: BUNDLED },
   ),
   rule(
     'core-without-packages',
     'The core imports no package. Native code comes in through Env.',
-    { path: anyOf(['base/', 'auth/', 'requests/', 'engine/', 'raft/', 'raftstore/', GATEWAY]) },
+    { path: anyOf([BASE, 'base/auth/', 'base/arguments/', 'engine/', 'raft/', 'cluster/raftstore/', GATEWAY]) },
     { dependencyTypes: ['npm', 'npm-optional', 'npm-dev', 'npm-peer', 'npm-no-pkg'] },
   ),
   rule(

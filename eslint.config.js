@@ -98,7 +98,7 @@ const RETRY_LOOP_BANNED = {
 };
 
 /** This code runs in a web browser. */
-const PAGES = ['src/pd/ui/**', 'src/ui/page/**'];
+const PAGES = ['src/cluster/pd/ui/**', 'src/cli/data-browser/page/**'];
 
 const HTML_BANNED = [
   'MemberExpression[property.name=/^(inner|outer|insertAdjacent|write)(HTML|ln)?$/]',
@@ -106,7 +106,7 @@ const HTML_BANNED = [
 ].map((selector) => ({
   selector,
   message:
-    'Keys and names are text: use textContent, element() of src/pd/ui/element.ts, or the children of a JSX element.',
+    'Keys and names are text: use textContent, element() of src/cluster/pd/ui/element.ts, or the children of a JSX element.',
 }));
 
 const DEFAULT_EXPORT_BANNED = {
@@ -184,7 +184,7 @@ export default tseslint.config(
   },
   {
     files: ['src/**/*.ts'],
-    ignores: ['src/env/**', 'src/sim/env/**', 'src/cli/**', 'src/commands/**', ...PAGES],
+    ignores: ['src/env/**', 'src/tools/sim/env/**', 'src/cli/**', 'src/commands/**', ...PAGES],
     rules: {
       'no-restricted-globals': ['error', ...GLOBALS_BANNED],
       'no-restricted-imports': ['error', { paths: MODULES_BANNED }],
@@ -207,8 +207,8 @@ export default tseslint.config(
   },
   {
     // The simulator's workloads and checks pace themselves.
-    files: ['src/sim/**/*.ts'],
-    ignores: ['src/sim/env/**'],
+    files: ['src/tools/sim/**/*.ts'],
+    ignores: ['src/tools/sim/env/**'],
     rules: {
       'no-restricted-syntax': ['error', ...SOURCE_SYNTAX_BANNED, ...STATE_BANNED, DEFAULT_EXPORT_BANNED],
     },
@@ -220,13 +220,7 @@ export default tseslint.config(
     },
   },
   {
-    files: [
-      'src/engine/**/*.ts',
-      'src/base/**/*.ts',
-      'src/requests/**/*.ts',
-      'src/raft/**/*.ts',
-      'src/raftstore/**/*.ts',
-    ],
+    files: ['src/engine/**/*.ts', 'src/base/**/*.ts', 'src/raft/**/*.ts', 'src/cluster/raftstore/**/*.ts'],
     rules: { 'no-restricted-properties': ['error', MATH_RANDOM, ...MATH_INEXACT] },
   },
   {

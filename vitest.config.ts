@@ -52,7 +52,8 @@ for (const name of readdirSync(join(import.meta.dirname, 'test'), {
 /** Starts the longest files first within their project. At the end of a run, they would leave the other cores idle. */
 class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const rank = ({ moduleId }: TestSpecification): number => (/\/test\/(sim|scripts|crash)\//.test(moduleId) ? 0 : 1);
+    const rank = ({ moduleId }: TestSpecification): number =>
+      /\/test\/(tools\/sim|scripts|crash)\//.test(moduleId) ? 0 : 1;
     return (await super.sort(files)).sort((a, b) => a.project.name.localeCompare(b.project.name) || rank(a) - rank(b));
   }
 }

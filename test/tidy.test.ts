@@ -20,11 +20,11 @@ const LINE_LENGTH_MAX = 140;
 /** The files that are in use although nothing in src imports them. */
 const ROOTS = [
   /^src\/env\/workers\/worker-entry\.ts$/, // the build bundles the worker from it
-  /^src\/members\/owner-entry\.ts$/, // and the owner's thread from this one
+  /^src\/library\/multi-process\/owner-entry\.ts$/, // and the owner's thread from this one
   /^src\/cli\/(run|help\/(command-not-found|help))\.ts$/, // entries of the bundle
   /^src\/commands\//,
-  /^src\/sim\/env\//, // the simulated machine, which tests use too
-  /^src\/(pd\/ui\/main\.ts|ui\/page\/main\.tsx)$/, // run in a browser
+  /^src\/tools\/sim\/env\//, // the simulated machine, which tests use too
+  /^src\/(cluster\/pd\/ui\/main\.ts|cli\/data-browser\/page\/main\.tsx)$/, // run in a browser
 ];
 
 /**
@@ -44,14 +44,14 @@ const MUTUAL_IMPORTS = {
   'engine/shared': ['write'],
   'engine/sst': ['vlog'],
   'engine/txn': ['write'],
-  'raftstore/admin': ['fitness', 'status'],
-  'raftstore/cluster': ['lifecycle'],
-  'raftstore/execute': ['read', 'write'],
-  'raftstore/fitness': ['lifecycle'],
-  'raftstore/ingest': ['write'],
-  'raftstore/lifecycle': ['repair'],
-  'raftstore/read': ['write'],
-  'raftstore/txn': ['write'],
+  'cluster/raftstore/admin': ['fitness', 'status'],
+  'cluster/raftstore/cluster': ['lifecycle'],
+  'cluster/raftstore/execute': ['read', 'write'],
+  'cluster/raftstore/fitness': ['lifecycle'],
+  'cluster/raftstore/ingest': ['write'],
+  'cluster/raftstore/lifecycle': ['repair'],
+  'cluster/raftstore/read': ['write'],
+  'cluster/raftstore/txn': ['write'],
   'redis/acl': ['commands', 'keyspace', 'session'],
   'redis/blocking': ['remote', 'session'],
   'redis/cache': ['keyspace', 'session'],
@@ -94,7 +94,7 @@ const BANS: readonly Ban[] = [
   },
   {
     pattern: /\b(read|write)U?Int(8|16|32)(LE|BE)?\(/,
-    where: /^src\/(base|requests|engine|raft|raftstore)\//,
+    where: /^src\/(base|engine|raft|cluster\/raftstore)\//,
     instead: 'DataView (8 times faster), or base/bytes/codec.ts',
   },
   {
@@ -105,13 +105,13 @@ const BANS: readonly Ban[] = [
   {
     // xxh64: the numbers of a WebAssembly module, and the slow way without it.
     pattern: /\bBigInt\b|\bgetBigU?[iI]nt64\b|\b\d+n\b/,
-    where: /^src\/(base\/(?!bytes\/xxh64)|requests\/|engine\/|raft\/|raftstore\/)/,
+    where: /^src\/(base\/(?!bytes\/xxh64)|engine\/|raft\/|cluster\/raftstore\/)/,
     instead: 'numbers below 2^53 as two u32: base/bytes/codec.ts (BigInt costs 20 times as much)',
   },
   {
-    // In src/encoding, most such errors only become the cause of one that names the key.
+    // In src/library/encoding, most such errors only become the cause of one that names the key.
     pattern: /\bnew (Type|Range)Error\(/,
-    where: /^src\/(api|base(?!\/errors)|client|engine|env|keyv|level|locks|metrics|requests)\//,
+    where: /^src\/(base(?!\/errors)|engine|env|library\/(client|embedded|keyv|level|locks|types))\//,
     instead: 'typeError() or rangeError() of base/errors.ts, which add a code',
   },
   {
@@ -126,7 +126,7 @@ const BANS: readonly Ban[] = [
   },
   {
     pattern: /localeCompare|\.sort\(\)/,
-    where: /^src\/(base|requests|engine|raft|raftstore)\//,
+    where: /^src\/(base|engine|raft|cluster\/raftstore)\//,
     instead: 'compareArrays or a comparison of numbers: order must not depend on the locale',
   },
 ];
@@ -169,7 +169,9 @@ const { imports } = JSON.parse(read('package.json')) as {
 const PACKAGE_ENTRIES = Object.values(imports);
 
 function sourceOf(entry: PackageEntry): string {
-  return entry.module.replace('./dist/', 'src/').replace(/\.js$/, '.ts');
+  return SOURCES.find(
+    (file) => file.replace(/^src\/(library\/|cluster\/)?/, './dist/') === entry.module.replace(/js$/, 'ts'),
+  )!;
 }
 
 /** Blanks the comments and the contents of strings, and keeps the line numbers. */
@@ -239,7 +241,7 @@ describe('every source file', () => {
 
 describe('the subfolders of engine, raftstore and redis', () => {
   it('import each other only in the known pairs', () => {
-    const folderOf = (file: string) => /^src\/((?:engine|raftstore|redis)\/[^/]+)\//.exec(file)?.[1];
+    const folderOf = (file: string) => /^src\/((?:engine|cluster\/raftstore|redis)\/[^/]+)\//.exec(file)?.[1];
     const edges = new Set<string>();
     for (const file of SOURCES) {
       for (const imported of importsOf(file)) edges.add(`${folderOf(file)} ${folderOf(imported)}`);
@@ -265,7 +267,10 @@ describe('the folders of test', () => {
       foldersOf(parent).filter(
         (name) => !foldersOf(other).includes(name) && !section.includes(`\`${parent}/${name}\``),
       );
-    expect([unexplained('test', 'src'), unexplained('src', 'test')]).toEqual([[], []]);
+    for (const below of ['', '/cluster', '/library', '/tools']) {
+      const [test, src] = [`test${below}`, `src${below}`];
+      expect([unexplained(test, src), unexplained(src, test)]).toEqual([[], []]);
+    }
   });
 });
 

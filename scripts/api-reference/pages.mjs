@@ -80,7 +80,7 @@ export const PAGES = [
   {
     name: 'client',
     module: 'nokv/client',
-    source: 'src/client/index.ts',
+    source: 'src/library/client/index.ts',
     main: words(`
       connect ClusterClient TypedClient DefinedCollection Index ClusterTransaction ClusterScan ClusterSnapshot ClusterWatch
       ClusterCollection Lock Election Leadership NokvError hasCode`),
@@ -98,7 +98,7 @@ export const PAGES = [
   {
     name: 'level',
     module: 'nokv/level',
-    source: 'src/level/index.ts',
+    source: 'src/library/level/index.ts',
     main: words('Level ClusterLevel'),
     sameCalls: {},
     examples: ['Level.constructor', 'ClusterLevel.constructor'],
@@ -106,7 +106,7 @@ export const PAGES = [
   {
     name: 'keyv',
     module: 'nokv/keyv',
-    source: 'src/keyv/index.ts',
+    source: 'src/library/keyv/index.ts',
     main: ['KeyvNokv'],
     sameCalls: {},
     examples: ['KeyvNokv.constructor'],

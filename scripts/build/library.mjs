@@ -2,7 +2,7 @@
  * Builds the library as ES modules, for bundlers. Node and Jest run another build for both `import` and `require`
  * (node.mjs), so a program never gets two copies, however it imports nokv.
  *
- * The `module` of every entry in package.json's `imports` is built, dist/NAME.js from src/NAME.ts. Shared code goes
+ * Each of LIBRARY_ENTRIES becomes dist/NAME.js, the `module` of an entry in package.json's `imports`. Shared code goes
  * into chunks, so that all entries use the same error classes.
  */
 
@@ -24,10 +24,14 @@ const requiredBuiltins = {
   },
 };
 
-/** Names of the entries, such as 'index'. */
-export function libraryEntries(pjson) {
-  return Object.values(pjson.imports).map(({ module }) => /^\.\/dist\/(.+)\.js$/.exec(module)[1]);
-}
+/** The source of each entry point, by the name of its built files. */
+export const LIBRARY_ENTRIES = {
+  index: 'src/index.ts',
+  'client/index': 'src/library/client/index.ts',
+  'config/index': 'src/cluster/config/index.ts',
+  'keyv/index': 'src/library/keyv/index.ts',
+  'level/index': 'src/library/level/index.ts',
+};
 
 /** Returns the options of esbuild that this build and the one for Node have in common. */
 export function libraryOptions(root, options) {
@@ -46,11 +50,10 @@ export function libraryOptions(root, options) {
 }
 
 /** Writes the ES modules, and returns esbuild's metadata about their inputs. */
-export async function buildLibrary(root, pjson, options) {
-  const entries = libraryEntries(pjson).map((name) => [name, `src/${name}.ts`]);
+export async function buildLibrary(root, options) {
   const { metafile } = await build({
     ...libraryOptions(root, options),
-    entryPoints: Object.fromEntries(entries),
+    entryPoints: LIBRARY_ENTRIES,
     inject: [join(root, 'scripts/build/text-classes.mjs')],
     chunkNames: 'chunk-[hash]',
     splitting: true,

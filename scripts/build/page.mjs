@@ -9,13 +9,13 @@ import { build } from 'esbuild';
 
 const PAGES = [
   {
-    folder: 'src/pd/ui',
+    folder: 'src/cluster/pd/ui',
     main: 'main.ts',
     replaced: /[\\/]src[\\/]node[\\/]pd[\\/]page-files\.ts$/,
     output: 'page.json',
   },
   {
-    folder: 'src/ui/page',
+    folder: 'src/cli/data-browser/page',
     main: 'main.tsx',
     replaced: /[\\/]src[\\/]ui[\\/]server[\\/]page-files\.ts$/,
     output: 'browser-page.json',

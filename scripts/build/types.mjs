@@ -19,7 +19,7 @@ export function buildTypes(root, entries) {
   const { status } = spawnSync(process.execPath, [compiler, ...flags], { stdio: 'inherit' });
   if (status !== 0) process.exit(status ?? 1);
   const types = join(root, 'dist', 'types');
-  const entryFiles = entries.map((name) => join(all, `${name}.d.ts`));
+  const entryFiles = entries.map((source) => join(all, source.replace(/^src\/(.*)\.ts$/, '$1.d.ts')));
   for (const [file, text] of reachable([...entryFiles])) {
     const target = join(types, relative(all, file));
     mkdirSync(dirname(target), { recursive: true });

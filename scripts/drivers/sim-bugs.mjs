@@ -1,6 +1,6 @@
 /**
  * Puts known bugs back into the source, one at a time, and requires that the simulator finds each
- * (test/sim/known-bugs.ts):
+ * (test/tools/sim/known-bugs.ts):
  *
  *   npm run test:sim-bugs
  *   npm run test:sim-bugs -- --only expired      the bugs whose names contain this text
@@ -26,8 +26,8 @@ const STORM_MS = 20_000;
  * several GiB.
  */
 const ENTRY = `
-  import { FAULT_KINDS } from './src/sim/plan.ts';
-  import { runSeeds } from './src/sim/run-seeds.ts';
+  import { FAULT_KINDS } from './src/tools/sim/plan.ts';
+  import { runSeeds } from './src/tools/sim/run-seeds.ts';
   const { failure } = await runSeeds({ ...JSON.parse(process.argv[2]), faults: FAULT_KINDS });
   const report = failure && { seed: failure.seed, promise: failure.promise, message: failure.message.slice(0, 200) };
   process.stdout.write(JSON.stringify({ failure: report }), () => process.exit());
@@ -39,7 +39,7 @@ const flags = flagsOf(import.meta.url, {
   'no-baseline': { type: 'boolean', default: false },
 });
 const unregister = register();
-const { KNOWN_BUGS, withEdits } = await import('../../test/sim/known-bugs.ts');
+const { KNOWN_BUGS, withEdits } = await import('../../test/tools/sim/known-bugs.ts');
 await unregister();
 const bugs = KNOWN_BUGS.filter(({ name }) => name.includes(flags.only));
 orUsage(import.meta.url, () => {

@@ -5,10 +5,10 @@
 import type { ChildProcess } from 'node:child_process';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { newTopology, writeTopology } from '../../src/config/topology-file.js';
-import type { Topology, TopologyPd } from '../../src/config/topology.js';
+import { newTopology, writeTopology } from '../../src/cluster/config/topology-file.js';
+import type { Topology, TopologyPd } from '../../src/cluster/config/topology.js';
+import { pdStoreId } from '../../src/cluster/rpc/pd-region.js';
 import { freePorts as freePortsFrom } from '../../src/env/node-processes.js';
-import { pdStoreId } from '../../src/rpc/pd-region.js';
 import { freePorts } from '../../test/support/port-blocks.js';
 import { addressOf, HOST, NodeProxy } from './proxy.js';
 

@@ -11,11 +11,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Env } from '../../src/base/env.js';
-import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
-import type { Statuses } from '../../src/client/admin/cluster-status.js';
-import { healthProblem } from '../../src/diagnose/readiness.js';
+import { isPdStore, PD_REGION } from '../../src/cluster/rpc/pd-region.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
-import { isPdStore, PD_REGION } from '../../src/rpc/pd-region.js';
+import { ClusterAdmin } from '../../src/library/client/admin/cluster-admin.js';
+import type { Statuses } from '../../src/library/client/admin/cluster-status.js';
+import { healthProblem } from '../../src/tools/diagnose/readiness.js';
 import { type ClusterOptions, type ClusterPlan, type Node, planCluster } from './cluster-plan.js';
 import { addressOf, HOST } from './proxy.js';
 

@@ -6,9 +6,9 @@
 
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
-import { FRAME_HEADER_BYTES, MESSAGE_HEADER_BYTES } from '../../src/rpc/format.js';
-import { FieldReader } from '../../src/rpc/messages/field-reader.js';
-import { readHello } from '../../src/rpc/net/handshake.js';
+import { FRAME_HEADER_BYTES, MESSAGE_HEADER_BYTES } from '../../src/cluster/rpc/format.js';
+import { FieldReader } from '../../src/cluster/rpc/messages/field-reader.js';
+import { readHello } from '../../src/cluster/rpc/net/handshake.js';
 
 export const HOST = '127.0.0.1';
 

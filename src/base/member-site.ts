@@ -1,5 +1,5 @@
 /**
- * The part of Env for a database that several processes share (src/members): the sockets and the head file in its
+ * The part of Env for a database that several processes share (src/library/multi-process): the sockets and the head file in its
  * workdir, and the thread of its owner. See docs/internals/members.md.
  */
 

@@ -1,8 +1,8 @@
 import { BaseCommand } from '../cli/command/base-command.js';
 import { columnFamilyFlag, targetFlags } from '../cli/flags/common-flags.js';
 import { readTimeFlag } from '../cli/flags/time-flag.js';
-import { formatPath, listCollections } from '../transfer/app-data/collections.js';
-import { openRowsToRead } from '../transfer/rows/open-rows.js';
+import { formatPath, listCollections } from '../tools/decoded-rows/collections.js';
+import { openRowsToRead } from '../tools/row-store/open-rows.js';
 
 export default class Collections extends BaseCommand<typeof Collections> {
   static override summary = 'List the collections that have rows or are defined.';

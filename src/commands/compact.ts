@@ -1,5 +1,4 @@
 import { integer, string } from '@oclif/core/flags';
-import { openWorkdir } from '../api/open-workdir.js';
 import { ModeError, NokvError } from '../base/errors.js';
 import { intersectRanges, isEmptyRange, prefixEnd, type UserRange } from '../base/key-range.js';
 import { formatBytes, formatCount, formatCountOf, formatDuration } from '../base/text/units.js';
@@ -23,7 +22,8 @@ import { rewriteFiles } from '../engine/background/rewrite-files.js';
 import type { Db } from '../engine/db.js';
 import { CLUSTER } from '../engine/files/mode-file.js';
 import type { Stats } from '../engine/stats.js';
-import type { RequestWriter } from '../members/member/request-writer.js';
+import { openWorkdir } from '../library/embedded/open-workdir.js';
+import type { RequestWriter } from '../library/multi-process/member/request-writer.js';
 
 /** The interval between progress updates. */
 const POLL_MS = 200;
@@ -114,7 +114,7 @@ export default class Compact extends BaseCommand<typeof Compact> {
 
   async #runOnCluster(): Promise<ClusterCompactSummary> {
     const range = this.#range();
-    const { ClusterAdmin } = await import('../client/admin/cluster-admin.js');
+    const { ClusterAdmin } = await import('../library/client/admin/cluster-admin.js');
     let progress: Progress | undefined;
     let phase = 'starting';
     const outcomes = await ClusterAdmin.fromFlags(this.flags)

@@ -16,15 +16,15 @@ import {
 import { toggle } from '../cli/flags/flag-builders.js';
 import { formatKey, parseBound, parseKey } from '../cli/format/key-format.js';
 import { confirm } from '../cli/io/confirm.js';
-import type { ViewFlags } from '../transfer/app-data/app-view.js';
-import { formatPath } from '../transfer/app-data/collections.js';
-import { definedWriterOf, definitionChanged, warnIfDenied, withDefinition } from '../transfer/app-data/definitions.js';
-import { openKeyCodec } from '../transfer/app-data/open-view.js';
-import { type KeyOwner, ownerOfRawKey, refuseRawWrites } from '../transfer/app-data/raw-writes.js';
-import { mustKnowEncodings, withEncodings } from '../transfer/app-data/recorded-encodings.js';
-import { deletePrefix } from '../transfer/delete-prefix.js';
-import { openRowsToRead, openRowsToWrite } from '../transfer/rows/open-rows.js';
-import type { RowStore } from '../transfer/rows/row-store.js';
+import type { ViewFlags } from '../tools/decoded-rows/app-view.js';
+import { formatPath } from '../tools/decoded-rows/collections.js';
+import { definedWriterOf, definitionChanged, warnIfDenied, withDefinition } from '../tools/decoded-rows/definitions.js';
+import { openKeyCodec } from '../tools/decoded-rows/open-view.js';
+import { type KeyOwner, ownerOfRawKey, refuseRawWrites } from '../tools/decoded-rows/raw-writes.js';
+import { mustKnowEncodings, withEncodings } from '../tools/decoded-rows/recorded-encodings.js';
+import { deletePrefix } from '../tools/row-store/delete-prefix.js';
+import { openRowsToRead, openRowsToWrite } from '../tools/row-store/open-rows.js';
+import type { RowStore } from '../tools/row-store/row-store.js';
 
 /** The result, as --json prints it. */
 type DelResult = { keys: { key: Uint8Array }[] } | { prefix: Uint8Array; rows: number };

@@ -10,13 +10,13 @@ import { expvarFlag, targetFlags } from '../cli/flags/common-flags.js';
 import { toggle } from '../cli/flags/flag-builders.js';
 import { fetchExpvar, fetchHealthProblem } from '../cli/io/expvar.js';
 import { mustBeWritable } from '../cli/io/report-file.js';
-import { lazyLogin } from '../config/secret-file.js';
-import { lazyClientTls } from '../config/tls-files.js';
-import { diagnoseCluster } from '../diagnose/checks/cluster-checks.js';
-import { type Diagnosis, errorOf } from '../diagnose/checks/diagnosis.js';
-import { diagnoseProcess } from '../diagnose/checks/process-checks.js';
-import { diagnoseWorkdir } from '../diagnose/checks/workdir-checks.js';
-import { alarmTexts } from '../rpc/messages/alarm-text.js';
+import { lazyLogin } from '../cluster/config/secret-file.js';
+import { lazyClientTls } from '../cluster/config/tls-files.js';
+import { alarmTexts } from '../cluster/rpc/messages/alarm-text.js';
+import { diagnoseCluster } from '../tools/diagnose/checks/cluster-checks.js';
+import { type Diagnosis, errorOf } from '../tools/diagnose/checks/diagnosis.js';
+import { diagnoseProcess } from '../tools/diagnose/checks/process-checks.js';
+import { diagnoseWorkdir } from '../tools/diagnose/checks/workdir-checks.js';
 
 export default class Doctor extends InspectingCommand<typeof Doctor> {
   static override summary = 'Diagnose a workdir, a running process or a cluster.';
@@ -98,11 +98,11 @@ export default class Doctor extends InspectingCommand<typeof Doctor> {
   }
 
   async #diagnoseCluster(bundle?: Bundle): Promise<Diagnosis> {
-    const { ClusterSurveyor } = await import('../diagnose/cluster-surveyor.js');
+    const { ClusterSurveyor } = await import('../tools/diagnose/cluster-surveyor.js');
     const surveyor = new ClusterSurveyor(this.flags);
     const survey = await surveyor.examineFully();
     if (bundle !== undefined) {
-      const { clusterParts } = await import('../diagnose/bundle-parts.js');
+      const { clusterParts } = await import('../tools/diagnose/bundle-parts.js');
       bundle.parts = await clusterParts(surveyor.admin, survey, bundle.onMissing);
     }
     return diagnoseCluster(survey, this.flags);
@@ -110,7 +110,7 @@ export default class Doctor extends InspectingCommand<typeof Doctor> {
 
   async #diagnoseWorkdir(workdir: string, bundle?: Bundle): Promise<Diagnosis> {
     const isQuick = this.flags.quick;
-    const { surveyWorkdir } = await import('../diagnose/inspect/survey-workdir.js');
+    const { surveyWorkdir } = await import('../tools/diagnose/inspect/survey-workdir.js');
     return this.withProgress({ label: 'Checking' }, async (onProgress) => {
       let checked = 0;
       // An absolute path makes the suggested commands work from any directory. surveyWorkdir rejects an empty one.
@@ -121,7 +121,7 @@ export default class Doctor extends InspectingCommand<typeof Doctor> {
         onMeasuring: (done, total) => onProgress(checked + done, checked + total),
       });
       if (bundle !== undefined) {
-        const { workdirParts } = await import('../diagnose/bundle-parts.js');
+        const { workdirParts } = await import('../tools/diagnose/bundle-parts.js');
         bundle.parts = await workdirParts(survey, bundle.onMissing);
       }
       return diagnoseWorkdir(survey, isQuick);

@@ -15,23 +15,23 @@ import { damagedCollectionLines, salvageError, salvageLines } from '../cli/repor
 import { gapFields, gapLines, refuseGaps } from '../cli/reports/store-gaps.js';
 import type { StoredRow } from '../engine/read/row.js';
 import type { RowRange } from '../engine/requests.js';
-import { type AppView, shownPages, type ViewFlags } from '../transfer/app-data/app-view.js';
-import { collectionNotes, exportOmissions } from '../transfer/app-data/collection-notes.js';
-import { formatPath, type ScanSource } from '../transfer/app-data/collections.js';
-import type { DefinitionSource } from '../transfer/app-data/definitions.js';
-import { refuseInvertedRange } from '../transfer/app-data/inverted-range.js';
-import { isRedisView, openAppView, openRowCodec, PLAIN_VIEW } from '../transfer/app-data/open-view.js';
-import { namesNothing, withEncodings } from '../transfer/app-data/recorded-encodings.js';
-import { type DamagedCollection, DamagedCollections } from '../transfer/damaged-collections.js';
-import { isWholeFamily, withCollections } from '../transfer/export-collections.js';
-import { createExportFile } from '../transfer/export-file.js';
-import { CSV_NAME } from '../transfer/import-format.js';
-import { encodeRow } from '../transfer/lines/row-line.js';
-import { type ExportSource, openSnapshot } from '../transfer/open-snapshot.js';
-import { exportedPages } from '../transfer/redis-empty-key.js';
-import { rateLimiterOf, workdirOf } from '../transfer/rows/open-rows.js';
-import type { RowPages } from '../transfer/rows/row-store.js';
-import { salvageRows, type SalvageReport } from '../transfer/salvage.js';
+import { salvageRows, type SalvageReport } from '../library/embedded/salvage.js';
+import { type AppView, shownPages, type ViewFlags } from '../tools/decoded-rows/app-view.js';
+import { collectionNotes, exportOmissions } from '../tools/decoded-rows/collection-notes.js';
+import { formatPath, type ScanSource } from '../tools/decoded-rows/collections.js';
+import type { DefinitionSource } from '../tools/decoded-rows/definitions.js';
+import { refuseInvertedRange } from '../tools/decoded-rows/inverted-range.js';
+import { isRedisView, openAppView, openRowCodec, PLAIN_VIEW } from '../tools/decoded-rows/open-view.js';
+import { namesNothing, withEncodings } from '../tools/decoded-rows/recorded-encodings.js';
+import { isWholeFamily, withCollections } from '../tools/export/export-collections.js';
+import { createExportFile } from '../tools/export/export-file.js';
+import { type ExportSource, openSnapshot } from '../tools/export/open-snapshot.js';
+import { CSV_NAME } from '../tools/json-lines/import-format.js';
+import { encodeRow } from '../tools/json-lines/row-line.js';
+import { type DamagedCollection, DamagedCollections } from '../tools/repair/damaged-collections.js';
+import { rateLimiterOf, workdirOf } from '../tools/row-store/open-rows.js';
+import { exportedPages } from '../tools/row-store/redis-empty-key.js';
+import type { RowPages } from '../tools/row-store/row-store.js';
 
 /** The result with --out, as --json prints it. */
 interface ExportSummary extends Partial<SalvageReport> {

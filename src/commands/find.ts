@@ -5,7 +5,7 @@ import { InspectingCommand } from '../cli/command/inspecting-command.js';
 import { keyFormatFlag, workdirFlag } from '../cli/flags/common-flags.js';
 import { formatKey, parseKey } from '../cli/format/key-format.js';
 import { clusterLines, familyLine, VERSION_COLUMNS, versionCells } from '../cli/reports/found-key-text.js';
-import type { FoundKey } from '../diagnose/inspect/find-key.js';
+import type { FoundKey } from '../tools/diagnose/inspect/find-key.js';
 
 export default class Find extends InspectingCommand<typeof Find> {
   static override summary = 'Show every stored version of a key.';
@@ -39,7 +39,7 @@ export default class Find extends InspectingCommand<typeof Find> {
   override async run(): Promise<FoundKey> {
     const { workdir, limit, 'key-format': format, 'column-family': family } = this.flags;
     const key = parseKey(this.args.key, format);
-    const { findKey } = await import('../diagnose/inspect/find-key.js');
+    const { findKey } = await import('../tools/diagnose/inspect/find-key.js');
     const found = await findKey(workdir, key, family, limit);
     const shown = formatKey(key, format, process.stdout.isTTY);
     for (const [i, one] of found.families.entries()) {

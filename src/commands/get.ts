@@ -11,12 +11,12 @@ import { readTimeFlag } from '../cli/flags/time-flag.js';
 import { JSON_SCHEMA } from '../cli/format/envelope.js';
 import { checkJsonBytes } from '../cli/format/json-limit.js';
 import { formatKey, formatPieces, KEY_FORMATS, parseKey, type TextFormat } from '../cli/format/key-format.js';
-import type { AppView, ShownRow } from '../transfer/app-data/app-view.js';
-import { collectionNotes } from '../transfer/app-data/collection-notes.js';
-import { openAppView } from '../transfer/app-data/open-view.js';
-import { withEncodings } from '../transfer/app-data/recorded-encodings.js';
-import { keyField, valueFields } from '../transfer/lines/row-line.js';
-import { openRowsToRead } from '../transfer/rows/open-rows.js';
+import type { AppView, ShownRow } from '../tools/decoded-rows/app-view.js';
+import { collectionNotes } from '../tools/decoded-rows/collection-notes.js';
+import { openAppView } from '../tools/decoded-rows/open-view.js';
+import { withEncodings } from '../tools/decoded-rows/recorded-encodings.js';
+import { keyField, valueFields } from '../tools/json-lines/row-line.js';
+import { openRowsToRead } from '../tools/row-store/open-rows.js';
 
 /** The size of each write of a raw value to standard output. */
 const PIECE_BYTES = MIB;

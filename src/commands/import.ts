@@ -18,22 +18,22 @@ import { checkExport } from '../cli/io/export-checksum.js';
 import { startProgress, type Progress } from '../cli/io/progress.js';
 import { openSource, peeked, type Source } from '../cli/io/source.js';
 import { markReporter } from '../cli/reports/marked-indexes.js';
-import type { ViewFlags } from '../transfer/app-data/app-view.js';
-import { flagsOfImport, openCollectionImport, openRowsToPreview } from '../transfer/app-data/collection-import.js';
-import { plainCheckOf } from '../transfer/app-data/definitions.js';
-import { type ImportInput, openImportInput } from '../transfer/app-data/import-input.js';
-import type { ImportPreview } from '../transfer/app-data/import-preview.js';
-import { type CheckedSource, openImportChecks } from '../transfer/app-data/open-check.js';
-import { openRowCodec } from '../transfer/app-data/open-view.js';
-import { recordIfNew, storedRowCheckOf } from '../transfer/app-data/recorded-encodings.js';
-import { checkRedisRows } from '../transfer/check-redis-rows.js';
-import type { DefinedImport } from '../transfer/defined/stored-key-import.js';
-import { ALLOWANCES } from '../transfer/import-format.js';
-import { START, type ImportPosition } from '../transfer/import-position.js';
-import { importLines, type ImportResult } from '../transfer/import.js';
-import { canonicalLines } from '../transfer/lines/canonical-lines.js';
-import { openRowsToWrite } from '../transfer/rows/open-rows.js';
-import type { RowStore } from '../transfer/rows/row-store.js';
+import type { ViewFlags } from '../tools/decoded-rows/app-view.js';
+import { plainCheckOf } from '../tools/decoded-rows/definitions.js';
+import { openRowCodec } from '../tools/decoded-rows/open-view.js';
+import { recordIfNew, storedRowCheckOf } from '../tools/decoded-rows/recorded-encodings.js';
+import { checkRedisRows } from '../tools/import/check-redis-rows.js';
+import { flagsOfImport, openCollectionImport, openRowsToPreview } from '../tools/import/collection-import.js';
+import { type ImportInput, openImportInput } from '../tools/import/import-input.js';
+import { START, type ImportPosition } from '../tools/import/import-position.js';
+import type { ImportPreview } from '../tools/import/import-preview.js';
+import { importLines, type ImportResult } from '../tools/import/import.js';
+import { type CheckedSource, openImportChecks } from '../tools/import/open-check.js';
+import type { DefinedImport } from '../tools/import/stored-key-import.js';
+import { canonicalLines } from '../tools/json-lines/canonical-lines.js';
+import { ALLOWANCES } from '../tools/json-lines/import-format.js';
+import { openRowsToWrite } from '../tools/row-store/open-rows.js';
+import type { RowStore } from '../tools/row-store/row-store.js';
 
 /** The maximum number of invalid lines to report. The rest are counted. */
 const BAD_LINES_NAMED_MAX = 10;
@@ -272,7 +272,7 @@ export default class Import extends BaseCommand<typeof Import> {
     const openPlace = store.openPlace?.bind(store);
     if (flags.collection !== undefined || flags['column-family'] !== 'default') return undefined;
     if (openPlace === undefined) return undefined;
-    const { DefinedImport } = await import('../transfer/defined/stored-key-import.js');
+    const { DefinedImport } = await import('../tools/import/stored-key-import.js');
     return new DefinedImport({
       openPlace,
       source,

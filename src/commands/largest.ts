@@ -7,8 +7,8 @@ import { formatKey } from '../cli/format/key-format.js';
 import { right, shortened } from '../cli/format/table.js';
 import { type Db, openDb } from '../engine/db.js';
 import { createNodeEnv } from '../index.js';
-import { refuseInvertedRange } from '../transfer/app-data/inverted-range.js';
-import { findLargest, type Largest as Found } from '../transfer/largest.js';
+import { refuseInvertedRange } from '../tools/decoded-rows/inverted-range.js';
+import { findLargest, type Largest as Found } from '../tools/diagnose/largest.js';
 
 /** The maximum widths of prefixes and keys in the tables. */
 const PREFIX_WIDTH = 32;

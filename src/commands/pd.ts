@@ -6,9 +6,9 @@ import { durationFlag, optionalWorkdirFlag } from '../cli/flags/common-flags.js'
 import { inGroup, toggle } from '../cli/flags/flag-builders.js';
 import { integrityFlags, integrityOptionsOf } from '../cli/flags/integrity-flags.js';
 import { accessFlags, logFlags, tickFlag, withPeers } from '../cli/flags/serve-flags.js';
-import { nodeSecretOf } from '../config/secret-file.js';
-import type { PdConfig } from '../node/pd/pd-config.js';
-import type { ServePdOptions } from '../node/pd/serve-pd.js';
+import { nodeSecretOf } from '../cluster/config/secret-file.js';
+import type { PdConfig } from '../server/pd/pd-config.js';
+import type { ServePdOptions } from '../server/pd/serve-pd.js';
 
 const FILE = 'TOPOLOGY FILE';
 
@@ -107,7 +107,7 @@ export default class Pd extends BaseCommand<typeof Pd> {
   override async run(): Promise<void> {
     this.reloadOnHangup();
     const { flags } = this;
-    const { servePd } = await import('../node/pd/serve-pd.js');
+    const { servePd } = await import('../server/pd/serve-pd.js');
     const place = flags.config === undefined ? this.#fromFlags() : await this.#fromTopology(flags.config);
     const { id } = flags;
     const http = flags['metrics-addr'] ?? place.http;
@@ -147,7 +147,7 @@ export default class Pd extends BaseCommand<typeof Pd> {
   }
 
   async #fromTopology(config: string): Promise<PdConfig> {
-    const { readPdConfig } = await import('../node/pd/pd-config.js');
+    const { readPdConfig } = await import('../server/pd/pd-config.js');
     const { id, scope, workdir } = this.flags;
     return readPdConfig(config, id, scope, workdir, (level, text) => this.logEvent(text, level));
   }
@@ -172,8 +172,8 @@ export default class Pd extends BaseCommand<typeof Pd> {
 
 /** Connects the cluster page to the doctor's checks. */
 async function loadOverview(): Promise<ServePdOptions['overview']> {
-  const { overviewOf } = await import('../diagnose/cluster-overview.js');
-  const { diagnoseCluster } = await import('../diagnose/checks/cluster-checks.js');
+  const { overviewOf } = await import('../tools/diagnose/cluster-overview.js');
+  const { diagnoseCluster } = await import('../tools/diagnose/checks/cluster-checks.js');
   return (host) => {
     const cluster = host.members.map(({ address }) => address).join(',');
     return overviewOf(host, (survey) => diagnoseCluster(survey, { cluster }).findings);

@@ -19,13 +19,13 @@ import { toggle } from '../cli/flags/flag-builders.js';
 import { parseKey, parseText, type TextFormat } from '../cli/format/key-format.js';
 import { readWhole } from '../cli/io/source.js';
 import { decodeText } from '../env/input-text.js';
-import type { ViewFlags } from '../transfer/app-data/app-view.js';
-import { definedWriterOf, warnIfDenied } from '../transfer/app-data/definitions.js';
-import { openRowCodec } from '../transfer/app-data/open-view.js';
-import { refuseRawWrites } from '../transfer/app-data/raw-writes.js';
-import { mustKnowEncodings, recordIfNew, withEncodings } from '../transfer/app-data/recorded-encodings.js';
-import { openRowsToWrite } from '../transfer/rows/open-rows.js';
-import type { RowStore } from '../transfer/rows/row-store.js';
+import type { ViewFlags } from '../tools/decoded-rows/app-view.js';
+import { definedWriterOf, warnIfDenied } from '../tools/decoded-rows/definitions.js';
+import { openRowCodec } from '../tools/decoded-rows/open-view.js';
+import { refuseRawWrites } from '../tools/decoded-rows/raw-writes.js';
+import { mustKnowEncodings, recordIfNew, withEncodings } from '../tools/decoded-rows/recorded-encodings.js';
+import { openRowsToWrite } from '../tools/row-store/open-rows.js';
+import type { RowStore } from '../tools/row-store/row-store.js';
 
 const DAY_MS = 24 * 60 * 60 * 1000;
 /** About 270,000 years. Up to this TTL, the expiry time is a safe integer. */
@@ -115,7 +115,7 @@ export default class Put extends BaseCommand<typeof Put> {
       const { key, storedKey, value } = known === flags ? plain : await this.#row(known);
       await refuseRawWrites(rows, known, 'put', [storedKey]);
       if (flags.merge) {
-        const { mergeRow } = await import('../transfer/app-data/merge-row.js');
+        const { mergeRow } = await import('../tools/merge/merge-row.js');
         const merged = await mergeRow(rows, known, {
           key: storedKey,
           value,
@@ -144,7 +144,7 @@ export default class Put extends BaseCommand<typeof Put> {
   /** The notes cost a read, which --json and --quiet save. */
   async #notes(rows: RowStore, flags: ViewFlags, key: Uint8Array, value: Uint8Array): Promise<string[]> {
     if (this.jsonEnabled() || this.flags.quiet) return [];
-    const { putNotes } = await import('../transfer/app-data/put-notes.js');
+    const { putNotes } = await import('../tools/decoded-rows/put-notes.js');
     return putNotes(rows, flags, key, value);
   }
 

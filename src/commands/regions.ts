@@ -7,11 +7,11 @@ import { keyFormatFlag, targetFlags } from '../cli/flags/common-flags.js';
 import { type KeyFormat, parseKey } from '../cli/format/key-format.js';
 import { regionBound } from '../cli/format/region-bound.js';
 import type { Row } from '../cli/format/table.js';
-import { REGION_PROBLEMS } from '../client/admin/replica-health.js';
-import { REGION_MEASURES, TOP_REGIONS } from '../diagnose/choose-regions.js';
-import type { StoredRegion } from '../diagnose/inspect/stored-regions.js';
-import type { ReportedRegion } from '../diagnose/region-report.js';
 import { STANDALONE } from '../engine/files/mode-file.js';
+import { REGION_PROBLEMS } from '../library/client/admin/replica-health.js';
+import { REGION_MEASURES, TOP_REGIONS } from '../tools/diagnose/choose-regions.js';
+import type { StoredRegion } from '../tools/diagnose/inspect/stored-regions.js';
+import type { ReportedRegion } from '../tools/diagnose/region-report.js';
 
 /**
  * The state numbers in JSON: 0 is a replica that waits for its first start or to be added, 1 is running, and 3 is
@@ -67,7 +67,7 @@ export default class Regions extends CopyingCommand<typeof Regions> {
   }
 
   async #ofWorkdir(workdir: string): Promise<object> {
-    const { readRegions } = await import('../diagnose/inspect/stored-regions.js');
+    const { readRegions } = await import('../tools/diagnose/inspect/stored-regions.js');
     const {
       clusterId,
       storeId,
@@ -103,12 +103,12 @@ export default class Regions extends CopyingCommand<typeof Regions> {
   }
 
   async #ofCluster(): Promise<object> {
-    const { ClusterAdmin } = await import('../client/admin/cluster-admin.js');
-    const { reportRegions } = await import('../diagnose/region-report.js');
-    const { chooseRegions, gapsIn } = await import('../diagnose/choose-regions.js');
-    const { reportCopies, snapshotJson } = await import('../diagnose/snapshot-report.js');
-    const { snapshotsOf } = await import('../client/admin/cluster-status.js');
-    const connect = await import('../client/connect-to.js');
+    const { ClusterAdmin } = await import('../library/client/admin/cluster-admin.js');
+    const { reportRegions } = await import('../tools/diagnose/region-report.js');
+    const { chooseRegions, gapsIn } = await import('../tools/diagnose/choose-regions.js');
+    const { reportCopies, snapshotJson } = await import('../tools/diagnose/snapshot-report.js');
+    const { snapshotsOf } = await import('../library/client/admin/cluster-status.js');
+    const connect = await import('../library/client/connect-to.js');
     const { region: id, problem: problems, top } = this.flags;
     const key = this.#key();
     const asked = connect.seedAddressesOf(this.flags);
@@ -189,7 +189,7 @@ export default class Regions extends CopyingCommand<typeof Regions> {
   }
 
   async #showReplicas(region: ReportedRegion): Promise<void> {
-    const { sparesOf } = await import('../diagnose/region-report.js');
+    const { sparesOf } = await import('../tools/diagnose/region-report.js');
     const spares = sparesOf(region);
     await this.table(
       ['REGION', 'NODE', 'ROLE', 'TERM', 'APPLIED', 'LOG', 'BEHIND', 'PROBLEM'],

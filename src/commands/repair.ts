@@ -8,8 +8,8 @@ import { foldOnTerminal } from '../cli/format/fold.js';
 import { FINDING_INDENT } from '../cli/reports/findings-text.js';
 import { markReporter } from '../cli/reports/marked-indexes.js';
 import { salvageError, salvageLines } from '../cli/reports/salvage-text.js';
+import { type RepairReport, repairWorkdir } from '../library/embedded/salvage.js';
 import { hasNewLayout } from '../redis/backend/embedded/new-layouts.js';
-import { type RepairReport, repairWorkdir } from '../transfer/salvage.js';
 
 export default class Repair extends BaseCommand<typeof Repair> {
   static override summary = 'Copy the readable rows of a corrupt database to a new one.';

@@ -4,15 +4,15 @@ import { targetFlags, valueFormatFlag } from '../cli/flags/common-flags.js';
 import { filterFlags } from '../cli/flags/filter-flags.js';
 import { rangeOfFlags, listingFlags, rangeFlags } from '../cli/flags/range-flags.js';
 import { readTimeFlag } from '../cli/flags/time-flag.js';
-import { collectionNotes, hideCollections } from '../transfer/app-data/collection-notes.js';
-import { refuseInvertedRange } from '../transfer/app-data/inverted-range.js';
-import { openAppView } from '../transfer/app-data/open-view.js';
-import { withEncodings } from '../transfer/app-data/recorded-encodings.js';
-import { searchView } from '../transfer/app-data/row-search.js';
-import { rowFilter } from '../transfer/filter/row-filter.js';
-import { noMatchNotes, viewFilter } from '../transfer/filter/view-filter.js';
-import { encodeListedRow } from '../transfer/lines/row-line.js';
-import { openRowsToRead } from '../transfer/rows/open-rows.js';
+import { collectionNotes, hideCollections } from '../tools/decoded-rows/collection-notes.js';
+import { refuseInvertedRange } from '../tools/decoded-rows/inverted-range.js';
+import { openAppView } from '../tools/decoded-rows/open-view.js';
+import { withEncodings } from '../tools/decoded-rows/recorded-encodings.js';
+import { rowFilter } from '../tools/filter/row-filter.js';
+import { searchView } from '../tools/filter/row-search.js';
+import { noMatchNotes, viewFilter } from '../tools/filter/view-filter.js';
+import { encodeListedRow } from '../tools/json-lines/row-line.js';
+import { openRowsToRead } from '../tools/row-store/open-rows.js';
 
 export default class Scan extends ListingCommand<typeof Scan> {
   static override summary = 'Print keys and values in key order.';

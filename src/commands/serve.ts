@@ -12,8 +12,8 @@ import { inGroup, toggle } from '../cli/flags/flag-builders.js';
 import { integrityFlags, integrityOptionsOf } from '../cli/flags/integrity-flags.js';
 import { announceFlag, sentinelNameFlag } from '../cli/flags/sentinel-flags.js';
 import { accessFlags, logFlags, tickFlag, withPeers } from '../cli/flags/serve-flags.js';
-import { nodeSecretOf } from '../config/secret-file.js';
-import type { ServeOptions } from '../node/store/serve.js';
+import { nodeSecretOf } from '../cluster/config/secret-file.js';
+import type { ServeOptions } from '../server/store/serve.js';
 
 const FILE = 'TOPOLOGY FILE';
 const MANUAL = 'MANUAL TOPOLOGY';
@@ -141,7 +141,7 @@ export default class Serve extends BaseCommand<typeof Serve> {
 
   override async run(): Promise<void> {
     this.reloadOnHangup();
-    const [{ serve }, options] = await Promise.all([import('../node/store/serve.js'), this.#options()]);
+    const [{ serve }, options] = await Promise.all([import('../server/store/serve.js'), this.#options()]);
     const node = await serve(options);
     keepRequestsYoung();
     leaveRoomForBuffers();
@@ -180,7 +180,7 @@ export default class Serve extends BaseCommand<typeof Serve> {
     };
     const metrics = flags['metrics-addr'];
     if (flags.config !== undefined) {
-      const { readStoreConfig } = await import('../node/store/store-config.js');
+      const { readStoreConfig } = await import('../server/store/store-config.js');
       const place = readStoreConfig(flags.config, common.storeId, flags.scope, flags.workdir, {
         pd: flags.pd,
         report: (level, text) => this.logEvent(text, level),
@@ -210,7 +210,7 @@ export default class Serve extends BaseCommand<typeof Serve> {
   }
 
   async #storedId(): Promise<number> {
-    const { storeIdIn } = await import('../node/store/store-config.js');
+    const { storeIdIn } = await import('../server/store/store-config.js');
     const { workdir } = this.flags;
     const storeId = workdir === undefined ? undefined : storeIdIn(workdir);
     if (storeId !== undefined) return storeId;
@@ -226,7 +226,7 @@ export default class Serve extends BaseCommand<typeof Serve> {
    * intent.
    */
   async #singleNodeHint(): Promise<string | undefined> {
-    const { isNewWorkdir } = await import('../node/store/store-config.js');
+    const { isNewWorkdir } = await import('../server/store/store-config.js');
     const { config, peer, pd, join, init, store, workdir } = this.flags;
     if (join || (config ?? peer ?? pd) !== undefined) return undefined;
     const directory = workdir ?? `./store-${store ?? 1}`;

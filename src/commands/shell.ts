@@ -21,9 +21,9 @@ import { completeLine } from '../cli/shell/completion.js';
 import { ShellHistory } from '../cli/shell/history.js';
 import { CommandStopped, promptForCommands } from '../cli/shell/prompt.js';
 import { runScript } from '../cli/shell/script.js';
+import { openShellStore, type ShellRowStore } from '../cli/shell/shell-store.js';
 import { Shell as Interpreter, type ShellMode } from '../cli/shell/shell.js';
 import { utf8Chunks } from '../env/input-text.js';
-import { openShellStore, type ShellRowStore } from '../transfer/rows/shell-store.js';
 
 /** The row limit of an interactive scan without --limit. */
 const SCAN_ROWS = 100;

@@ -6,11 +6,11 @@ import { BaseCommand } from '../cli/command/base-command.js';
 import { toggle } from '../cli/flags/flag-builders.js';
 import { foldOnTerminal } from '../cli/format/fold.js';
 import { startProgress } from '../cli/io/progress.js';
-import { FAULT_KINDS, type FaultKind } from '../sim/plan.js';
-import { perMinuteOf, plainCounts, plainReport } from '../sim/report-json.js';
-import { runSeedsInParallel } from '../sim/run-parallel.js';
-import { runSeeds, type SimReport } from '../sim/run-seeds.js';
-import { DEFAULT_SCENARIO, SCENARIOS } from '../sim/scenarios/scenarios.js';
+import { FAULT_KINDS, type FaultKind } from '../tools/sim/plan.js';
+import { perMinuteOf, plainCounts, plainReport } from '../tools/sim/report-json.js';
+import { runSeedsInParallel } from '../tools/sim/run-parallel.js';
+import { runSeeds, type SimReport } from '../tools/sim/run-seeds.js';
+import { DEFAULT_SCENARIO, SCENARIOS } from '../tools/sim/scenarios/scenarios.js';
 
 const JOBS_MAX = 8;
 const KINDS = FAULT_KINDS.join(', ');

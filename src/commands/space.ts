@@ -3,8 +3,8 @@ import { InspectingCommand } from '../cli/command/inspecting-command.js';
 import { workdirFlag } from '../cli/flags/common-flags.js';
 import { right } from '../cli/format/table.js';
 import { watchedGarbageText } from '../cli/reports/segment-table.js';
-import { keptHistoryOf } from '../diagnose/inspect/kept-history.js';
-import { readSpace } from '../diagnose/inspect/workdir.js';
+import { keptHistoryOf } from '../tools/diagnose/inspect/kept-history.js';
+import { readSpace } from '../tools/diagnose/inspect/workdir.js';
 
 type Report = Awaited<ReturnType<typeof readSpace>> & { history_window_ms?: number };
 

@@ -8,10 +8,10 @@ import type { ClusterReport } from '../cli/reports/cluster-stats-text.js';
 import { lacksManifest } from '../cli/reports/findings-text.js';
 import { UNCOUNTED_GARBAGE } from '../cli/reports/segment-table.js';
 import { statsSections } from '../cli/reports/stats-text.js';
-import { lazyLogin } from '../config/secret-file.js';
-import { lazyClientTls } from '../config/tls-files.js';
-import { readStats } from '../diagnose/inspect/workdir.js';
-import { numberAt, type ShownStats } from '../metrics/stats-fields.js';
+import { lazyLogin } from '../cluster/config/secret-file.js';
+import { lazyClientTls } from '../cluster/config/tls-files.js';
+import { numberAt, type ShownStats } from '../env/metrics/stats-fields.js';
+import { readStats } from '../tools/diagnose/inspect/workdir.js';
 
 export default class Stats extends InspectingCommand<typeof Stats> {
   static override summary = 'Print the size, levels, logs and activity of a database or a cluster.';
@@ -54,7 +54,7 @@ export default class Stats extends InspectingCommand<typeof Stats> {
   async #ofWorkdir(workdir: string): Promise<ShownStats> {
     const { stats, findings } = readStats(workdir);
     if (!this.jsonEnabled()) {
-      const { readOverview } = await import('../diagnose/inspect/workdir-overview.js');
+      const { readOverview } = await import('../tools/diagnose/inspect/workdir-overview.js');
       const { overviewLines } = await import('../cli/reports/overview-text.js');
       await this.sections([
         overviewLines(await readOverview(workdir), stats.disk.free_bytes),
@@ -78,8 +78,8 @@ export default class Stats extends InspectingCommand<typeof Stats> {
   }
 
   async #ofCluster(): Promise<ClusterReport> {
-    const { ClusterSurveyor } = await import('../diagnose/cluster-surveyor.js');
-    const { collectClusterStats } = await import('../diagnose/cluster-stats.js');
+    const { ClusterSurveyor } = await import('../tools/diagnose/cluster-surveyor.js');
+    const { collectClusterStats } = await import('../tools/diagnose/cluster-stats.js');
     const { clusterSample } = await import('../cli/top/cluster-view.js');
     const { clusterSections } = await import('../cli/reports/cluster-stats-text.js');
     const { survey, byStore } = await collectClusterStats(new ClusterSurveyor(this.flags));

@@ -11,7 +11,7 @@ export default class Stores extends InspectingCommand<typeof Stores> {
   static override flags = clusterFlags;
 
   override async run(): Promise<{ stores: readonly object[] }> {
-    const { ClusterAdmin } = await import('../client/admin/cluster-admin.js');
+    const { ClusterAdmin } = await import('../library/client/admin/cluster-admin.js');
     const { stores } = await ClusterAdmin.fromFlags(this.flags).stores();
     await this.table(STORE_COLUMNS, stores.map(storeCells));
     return { stores: stores.map(storeJson) };

@@ -10,8 +10,8 @@ import { processView } from '../cli/top/process-view.js';
 import { type Reading, readings } from '../cli/top/readings.js';
 import { hasScreen, Screen } from '../cli/top/screen.js';
 import { metricLine, graphLines, headLine, type View } from '../cli/top/view.js';
-import { lazyLogin } from '../config/secret-file.js';
-import { lazyClientTls } from '../config/tls-files.js';
+import { lazyLogin } from '../cluster/config/secret-file.js';
+import { lazyClientTls } from '../cluster/config/tls-files.js';
 
 const INTERVAL_MS_MIN = 100;
 const INTERVAL_MS_MAX = 86_400_000;
@@ -74,7 +74,7 @@ export default class Top extends BaseCommand<typeof Top> {
       const tls = lazyClientTls(this.flags);
       return this.#watch(processView(() => fetchExpvar(expvar, tls, lazyLogin(this.flags))));
     }
-    const { ClusterSurveyor } = await import('../diagnose/cluster-surveyor.js');
+    const { ClusterSurveyor } = await import('../tools/diagnose/cluster-surveyor.js');
     const surveyor = new ClusterSurveyor(this.flags);
     return this.#watch(clusterView(() => surveyor.survey()));
   }

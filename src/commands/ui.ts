@@ -1,9 +1,9 @@
 import { integer } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
 import { BaseCommand } from '../cli/command/base-command.js';
+import { startBrowser } from '../cli/data-browser/start.js';
 import { optionsFlag, targetFlags } from '../cli/flags/common-flags.js';
 import { toggle } from '../cli/flags/flag-builders.js';
-import { startBrowser } from '../ui/start.js';
 
 export default class Ui extends BaseCommand<typeof Ui> {
   static override summary = 'See, find and fix rows in a web browser.';

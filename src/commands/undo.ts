@@ -14,12 +14,12 @@ import { formatKey, parseText } from '../cli/format/key-format.js';
 import { confirm } from '../cli/io/confirm.js';
 import { type Progress, startProgress } from '../cli/io/progress.js';
 import { markReporter } from '../cli/reports/marked-indexes.js';
-import type { LeftKey, UndoCounts, UndoOptions, UndoResult } from '../cluster-backup/undo/undo.js';
-import type { Encodings } from '../indexes/format/definition.js';
-import type { RowCodec, ShownRange } from '../transfer/app-data/app-view.js';
-import { checkRedisView, isRedisView, openRowCodec } from '../transfer/app-data/open-view.js';
-import { mustKnowEncodings, withEncodings } from '../transfer/app-data/recorded-encodings.js';
-import { openRowsToRead } from '../transfer/rows/open-rows.js';
+import type { Encodings } from '../library/indexes/format/definition.js';
+import type { RowCodec, ShownRange } from '../tools/decoded-rows/app-view.js';
+import { checkRedisView, isRedisView, openRowCodec } from '../tools/decoded-rows/open-view.js';
+import { mustKnowEncodings, withEncodings } from '../tools/decoded-rows/recorded-encodings.js';
+import { openRowsToRead } from '../tools/row-store/open-rows.js';
+import type { LeftKey, UndoCounts, UndoOptions, UndoResult } from '../tools/undo/undo.js';
 
 const REASONS: Record<LeftKey['reason'], string> = {
   'written-later': 'written later',
@@ -136,8 +136,8 @@ export default class Undo extends InspectingCommand<typeof Undo> {
     const codec = await this.#codecFor(this.#options(await openRowCodec(this.flags)));
     const options = this.#options(codec);
     if (!codec.isPlain && this.flags.prefix === '' && options.database === undefined) this.#noteOmissions();
-    const { undoRange } = await import('../cluster-backup/undo/undo.js');
-    const { withClusterAt } = await import('../client/connect-to.js');
+    const { undoRange } = await import('../tools/undo/undo.js');
+    const { withClusterAt } = await import('../library/client/connect-to.js');
     const result = await withClusterAt(this.flags, async (env, cluster) => {
       await this.#startProgress(options.isDryRun === true || options.confirm !== undefined ? 'Comparing' : 'Undoing');
       return undoRange(env, cluster, options).finally(() => {

@@ -1,6 +1,6 @@
-import { openWorkdir } from '../api/open-workdir.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { optionsFlag, workdirFlag } from '../cli/flags/common-flags.js';
+import { openWorkdir } from '../library/embedded/open-workdir.js';
 
 /** The result, as --json prints it. */
 interface Report {

@@ -1,6 +1,5 @@
 import { string } from '@oclif/core/args';
 import { integer, string as text } from '@oclif/core/flags';
-import { type ChangeStream, WatchedWorkdir } from '../api/watched-workdir.js';
 import { EMPTY_BYTES } from '../base/bytes/bytes.js';
 import { NokvError } from '../base/errors.js';
 import type { Change } from '../base/rows/change.js';
@@ -15,12 +14,13 @@ import {
   valueFormatFlag,
 } from '../cli/flags/common-flags.js';
 import { formatKey, formatPieces, OPEN_END, parseText, type TextFormat } from '../cli/format/key-format.js';
-import { connectTo, seedAddressesOf } from '../client/connect-to.js';
-import type { RowCodec, ShownRange, ShownRow } from '../transfer/app-data/app-view.js';
-import { openRowCodec } from '../transfer/app-data/open-view.js';
-import { withEncodings } from '../transfer/app-data/recorded-encodings.js';
-import { encodeListedRow } from '../transfer/lines/row-line.js';
-import { workdirOf } from '../transfer/rows/open-rows.js';
+import { connectTo, seedAddressesOf } from '../library/client/connect-to.js';
+import { type ChangeStream, WatchedWorkdir } from '../library/embedded/watched-workdir.js';
+import type { RowCodec, ShownRange, ShownRow } from '../tools/decoded-rows/app-view.js';
+import { openRowCodec } from '../tools/decoded-rows/open-view.js';
+import { withEncodings } from '../tools/decoded-rows/recorded-encodings.js';
+import { encodeListedRow } from '../tools/json-lines/row-line.js';
+import { workdirOf } from '../tools/row-store/open-rows.js';
 
 /** The calls that a cluster client and a watched workdir have in common. */
 interface Watched {

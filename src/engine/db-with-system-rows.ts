@@ -4,7 +4,7 @@
  * versions are no longer needed.
  */
 
-import { SYSTEM_FAMILY } from '../requests/families.js';
+import { SYSTEM_FAMILY } from '../base/arguments/families.js';
 import type { BatchOperation } from './batch.js';
 import { Db } from './db.js';
 import { KIND_PUT } from './entry.js';

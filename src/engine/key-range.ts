@@ -1,13 +1,13 @@
 /** Converts between scan bounds and key ranges. Scan bounds mean the same in the client as in the embedded database. */
 
+import { familyOf } from '../base/arguments/families.js';
+import { NAMES } from '../base/arguments/option-names.js';
+import type { Key } from '../base/arguments/types.js';
 import { compareArrays, detach } from '../base/bytes/bytes.js';
 import { rangeError, typeError } from '../base/errors.js';
 import { type EncodedRange, FIRST_KEY, prefixEnd, successorOf, type UserRange } from '../base/key-range.js';
 import { KEY_BYTES_MAX } from '../base/limits.js';
 import { isPrefixEnd } from '../base/prefix-end.js';
-import { familyOf } from '../requests/families.js';
-import { NAMES } from '../requests/option-names.js';
-import type { Key } from '../requests/types.js';
 import { encodeKey } from './key.js';
 import { boundOf, keyBehind, type ScanOptions } from './requests.js';
 

@@ -1,5 +1,5 @@
 /**
- * What the engine needs from a member of a database that several processes share (src/members). A member's engine is a
+ * What the engine needs from a member of a database that several processes share (src/library/multi-process). A member's engine is a
  * read-only one. It follows the owner before each read, and hands its writes to a `RemoteWriter` instead of a write
  * queue.
  */

@@ -3,8 +3,8 @@
  * interprets the transaction locks in the workdir of a cluster store.
  */
 
+import { SYSTEM_FAMILY } from '../base/arguments/families.js';
 import { ClosedError, NokvError } from '../base/errors.js';
-import { SYSTEM_FAMILY } from '../requests/families.js';
 import type { DbParts } from './parts.js';
 import { LocksInDoubt } from './read/locks-in-doubt.js';
 import type { ReadState } from './read/read-view.js';

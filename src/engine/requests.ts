@@ -1,8 +1,20 @@
 /**
  * The parts of a request that depend on the engine: the options of reads, which may name a snapshot, and the conversion
- * of batches and ranges to entry kinds and encoded keys. The other types and checks of requests are in src/requests.
+ * of batches and ranges to entry kinds and encoded keys. The other types and checks of requests are in src/base/arguments.
  */
 
+import {
+  isConditional,
+  conditionOf,
+  checkVersion,
+  expiryOf,
+  keepsExpiry,
+  isAtomic,
+  valueBytes,
+} from '../base/arguments/checks.js';
+import { familyOf } from '../base/arguments/families.js';
+import { checkNames, operationNames } from '../base/arguments/option-names.js';
+import type { FamilyName, WriteConditions, TxnAtomicOptions, BatchInput, Key } from '../base/arguments/types.js';
 import { compareArrays, EMPTY_BYTES } from '../base/bytes/bytes.js';
 import { rangeError, typeError } from '../base/errors.js';
 import { prefixEnd } from '../base/key-range.js';
@@ -12,18 +24,6 @@ import { FAMILY_DEFAULT } from '../base/rows/family-bytes.js';
 import { NO_EXPIRY } from '../base/rows/no-expiry.js';
 import { type AtomicOperator, atomicPut, KEEP_EXPIRY } from '../base/rows/row-update.js';
 import { NUMBER_FORMAT, type NumberFormat } from '../base/rows/stored-number.js';
-import {
-  isConditional,
-  conditionOf,
-  checkVersion,
-  expiryOf,
-  keepsExpiry,
-  isAtomic,
-  valueBytes,
-} from '../requests/checks.js';
-import { familyOf } from '../requests/families.js';
-import { checkNames, operationNames } from '../requests/option-names.js';
-import type { FamilyName, WriteConditions, TxnAtomicOptions, BatchInput, Key } from '../requests/types.js';
 import type { BatchOperation } from './batch.js';
 import { KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE } from './entry.js';
 import { encodeKey, encodeKeyPrefix, keySuccessor, prefixSuccessor } from './key.js';

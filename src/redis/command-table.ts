@@ -3,7 +3,7 @@
  * the statistics of each command. It is an open-addressing hash table that is built once and is at most a quarter full.
  */
 
-import { LatencyHistogram } from '../metrics/latency-histogram.js';
+import { LatencyHistogram } from '../base/time/latency-histogram.js';
 import type { CommandSpec } from './command.js';
 
 const ABOUT_TRANSACTION = ['multi', 'exec', 'discard', 'watch', 'quit', 'reset'];

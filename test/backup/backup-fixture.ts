@@ -1,15 +1,15 @@
 /** Databases on a simulated machine, and their backups. */
 
 import { expect } from 'vitest';
-import { type Db, openDb } from '../../src/api/open.js';
 import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
 import type { TargetOptions } from '../../src/backup/target/target.js';
 import { checkWorkdir } from '../../src/engine/inspect/check-workdir.js';
 import type { OpenOptions } from '../../src/engine/options.js';
-import type { MemFs } from '../../src/sim/env/mem-fs.js';
-import type { SimEnv } from '../../src/sim/env/sim-env.js';
-import type { StepPolicy } from '../../src/sim/env/sim-executor.js';
-import { findPlainFile, SIM_KEY } from '../../src/sim/world/encryption.js';
+import { type Db, openDb } from '../../src/library/embedded/open.js';
+import type { MemFs } from '../../src/tools/sim/env/mem-fs.js';
+import type { SimEnv } from '../../src/tools/sim/env/sim-env.js';
+import type { StepPolicy } from '../../src/tools/sim/env/sim-executor.js';
+import { findPlainFile, SIM_KEY } from '../../src/tools/sim/world/encryption.js';
 import { SMALL } from '../crash/simulation.js';
 import { createDbEnv } from '../engine/db-fixture.js';
 

@@ -1,7 +1,6 @@
 /** A backup is a snapshot of a database, shares files with other backups, and is restored as an ordinary workdir. */
 
 import { describe, expect, it } from 'vitest';
-import { openDb } from '../../src/api/open.js';
 import { checkMarker } from '../../src/backup/format.js';
 import { listWith } from '../../src/backup/list-backups.js';
 import { pruneWith } from '../../src/backup/prune-backups.js';
@@ -14,7 +13,8 @@ import { replaceTextSteps } from '../../src/base/files/replace-file.js';
 import { runBlocking } from '../../src/base/files/sync-steps.js';
 import { Prng } from '../../src/base/prng.js';
 import { writeMode } from '../../src/engine/files/mode-file.js';
-import { randomSteps } from '../../src/sim/env/sim-executor.js';
+import { openDb } from '../../src/library/embedded/open.js';
+import { randomSteps } from '../../src/tools/sim/env/sim-executor.js';
 import { SMALL } from '../crash/simulation.js';
 import { flip } from '../engine/db-fixture.js';
 import { closingAfterTest } from '../engine/open-for-test.js';

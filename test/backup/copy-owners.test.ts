@@ -13,7 +13,6 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
-import { openDb } from '../../src/api/open.js';
 import { restoreIntoDirectory } from '../../src/backup/restore/restore-directory.js';
 import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
 import type { Fs } from '../../src/base/env.js';
@@ -25,7 +24,8 @@ import { commitExport } from '../../src/cli/io/export-checksum.js';
 import { limitOfWorkdir } from '../../src/engine/files/workdir-access.js';
 import { handOver } from '../../src/env/hand-over.js';
 import { OutputFile } from '../../src/env/output-file.js';
-import { repairWorkdir } from '../../src/transfer/salvage.js';
+import { openDb } from '../../src/library/embedded/open.js';
+import { repairWorkdir } from '../../src/library/embedded/salvage.js';
 import { realDisk } from '../env/real-disk.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 import { hasOptional, hasPosix } from '../support/requires.js';

@@ -5,15 +5,15 @@
  */
 
 import { describe, expect, it } from 'vitest';
-import { openDb } from '../../src/api/open.js';
 import { neededNames, readCatalog } from '../../src/backup/catalog.js';
 import { recordName } from '../../src/backup/format.js';
 import { type RestoreOptions, restoreWith } from '../../src/backup/restore/restore-workdir.js';
 import { locationOf, openTarget, type TargetOptions } from '../../src/backup/target/target.js';
 import { verifyWith } from '../../src/backup/verify-backups.js';
 import { checkWorkdir } from '../../src/engine/inspect/check-workdir.js';
-import { type CrashPolicy, LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
-import type { MemFs } from '../../src/sim/env/mem-fs.js';
+import { openDb } from '../../src/library/embedded/open.js';
+import { type CrashPolicy, LOSE_UNSYNCED } from '../../src/tools/sim/env/mem-crash.js';
+import type { MemFs } from '../../src/tools/sim/env/mem-fs.js';
 import { sampler } from '../crash/sampler.js';
 import { fingerprint, SMALL } from '../crash/simulation.js';
 import { filesBelow } from '../engine/db-fixture.js';

@@ -6,7 +6,7 @@ import { pruneWith } from '../../src/backup/prune-backups.js';
 import { checkTarget, locationOf, openTarget, type TargetOptions } from '../../src/backup/target/target.js';
 import { verifyWith } from '../../src/backup/verify-backups.js';
 import { IoError, LockedError } from '../../src/base/errors.js';
-import type { MemFs } from '../../src/sim/env/mem-fs.js';
+import type { MemFs } from '../../src/tools/sim/env/mem-fs.js';
 import { createFile } from '../support/files.js';
 import { BACKUPS, openOn, restoredRows, rowsOf, TARGET_KINDS } from './backup-fixture.js';
 import { drive } from './log/log-fixture.js';

@@ -7,10 +7,10 @@ import { execFileSync } from 'node:child_process';
 import { closeSync, constants, mkdirSync, openSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { openDb } from '../../src/api/open.js';
 import { verifyWith } from '../../src/backup/verify-backups.js';
 import { SILENT_LOG } from '../../src/base/env.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
+import { openDb } from '../../src/library/embedded/open.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 import { hasLinux } from '../support/requires.js';
 

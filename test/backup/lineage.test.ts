@@ -1,7 +1,6 @@
 /** Pruning and restoring in a directory that holds the backups of several databases. */
 
 import { describe, expect, it } from 'vitest';
-import { openDb } from '../../src/api/open.js';
 import { workdirRecords } from '../../src/backup/catalog.js';
 import { listWith } from '../../src/backup/list-backups.js';
 import { pruneWith } from '../../src/backup/prune-backups.js';
@@ -9,6 +8,7 @@ import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
 import { BackupDirectory, readDirectoryCatalog } from '../../src/backup/target/backup-directory.js';
 import { DirectoryStore } from '../../src/backup/target/directory-store.js';
 import { snapshotEdit } from '../../src/engine/manifest/version.js';
+import { openDb } from '../../src/library/embedded/open.js';
 import { createDbEnv } from '../engine/db-fixture.js';
 import { BACKUPS, envOn, restoredRows } from './backup-fixture.js';
 

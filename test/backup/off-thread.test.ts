@@ -1,7 +1,7 @@
 /** Backups and exports leave their syncs to other threads. */
 
 import { expect, it } from 'vitest';
-import { MemFs } from '../../src/sim/env/mem-fs.js';
+import { MemFs } from '../../src/tools/sim/env/mem-fs.js';
 import { BACKUPS, openOn, restoredRows, rowsOf, TARGET_KINDS } from './backup-fixture.js';
 
 it.each([

@@ -3,14 +3,14 @@
 import { linkSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
-import { openDb } from '../../src/api/open.js';
 import { listWith } from '../../src/backup/list-backups.js';
 import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
 import { verifyWith } from '../../src/backup/verify-backups.js';
 import { SILENT_LOG } from '../../src/base/env.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
-import { LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
-import { MemFs, type MemFsOptions } from '../../src/sim/env/mem-fs.js';
+import { openDb } from '../../src/library/embedded/open.js';
+import { LOSE_UNSYNCED } from '../../src/tools/sim/env/mem-crash.js';
+import { MemFs, type MemFsOptions } from '../../src/tools/sim/env/mem-fs.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 import { BACKUPS, openOn, restoredRows, rowsOf, TARGET_KINDS } from './backup-fixture.js';
 

@@ -1,7 +1,6 @@
 /** Pruning by age, dry runs, the lag that `verify` checks, and targets whose log cannot be read. */
 
 import { describe, expect, it } from 'vitest';
-import { type Db, openDb } from '../../src/api/open.js';
 import { neededObjects, readCatalog } from '../../src/backup/catalog.js';
 import { recordName } from '../../src/backup/format.js';
 import { chainIds } from '../../src/backup/log/chain.js';
@@ -12,8 +11,9 @@ import { ForwardingStore } from '../../src/backup/target/forwarding-store.js';
 import { openTarget, type TargetOptions } from '../../src/backup/target/target.js';
 import { verifyStore, verifyWith } from '../../src/backup/verify-backups.js';
 import type { ObjectStore } from '../../src/base/object-store.js';
-import { SimClock } from '../../src/sim/env/sim-clock.js';
-import type { SimEnv } from '../../src/sim/env/sim-env.js';
+import { type Db, openDb } from '../../src/library/embedded/open.js';
+import { SimClock } from '../../src/tools/sim/env/sim-clock.js';
+import type { SimEnv } from '../../src/tools/sim/env/sim-env.js';
 import { createDbEnv, TINY } from '../engine/db-fixture.js';
 import { BACKUPS, TARGET_KINDS } from './backup-fixture.js';
 import { drive, pass } from './log/log-fixture.js';

@@ -3,7 +3,7 @@
 import { expect, it, vi } from 'vitest';
 import { verifyWith } from '../../src/backup/verify-backups.js';
 import { IoError } from '../../src/base/errors.js';
-import { KEEP_UNSYNCED } from '../../src/sim/env/mem-crash.js';
+import { KEEP_UNSYNCED } from '../../src/tools/sim/env/mem-crash.js';
 import { flip } from '../engine/db-fixture.js';
 import { createFile, overwrite } from '../support/files.js';
 import { BACKUPS, openOn, restoredRows, rowsOf } from './backup-fixture.js';

@@ -1,12 +1,12 @@
 /** Backups on the simulated disk, through directory threads that the test can stall. */
 
 import { describe, expect, it, vi } from 'vitest';
-import { openDb } from '../../src/api/open.js';
 import { pruneWith } from '../../src/backup/prune-backups.js';
 import { openTarget } from '../../src/backup/target/target.js';
 import type { DirectoryCall, Env, Fs } from '../../src/base/env.js';
 import { DirectoryCalls } from '../../src/engine/copy/directory-calls.js';
-import { openDatabaseStore } from '../../src/node/redis/redis-store.js';
+import { openDb } from '../../src/library/embedded/open.js';
+import { openDatabaseStore } from '../../src/server/redis/redis-store.js';
 import { SMALL } from '../crash/simulation.js';
 import { BACKUPS, envOn, restoredRows, rowsOf } from './backup-fixture.js';
 import { drive, pass } from './log/log-fixture.js';

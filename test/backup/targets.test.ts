@@ -1,7 +1,6 @@
 /** Backups of a workdir in a target that is not a directory, and targets that hold backups of clusters. */
 
 import { describe, expect, it } from 'vitest';
-import { openDb } from '../../src/api/open.js';
 import { encodeClusterRecord, tableName } from '../../src/backup/cluster-backup.js';
 import { backupToStore } from '../../src/backup/create-backup.js';
 import { recordName } from '../../src/backup/format.js';
@@ -18,6 +17,7 @@ import { crc32Of } from '../../src/base/bytes/crc32.js';
 import type { Env } from '../../src/base/env.js';
 import type { ObjectStore } from '../../src/base/object-store.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
+import { openDb } from '../../src/library/embedded/open.js';
 import { SMALL } from '../crash/simulation.js';
 import { flip } from '../engine/db-fixture.js';
 import { BACKUPS, envOn, openOn, restoredRows, rowsOf } from './backup-fixture.js';

@@ -4,12 +4,12 @@ import { chmodSync, mkdtempSync, readdirSync, realpathSync, rmSync, statSync } f
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import type { Db } from '../../src/api/open.js';
 import { backupWorkdir } from '../../src/backup/backups.js';
 import { readTimeNote } from '../../src/backup/time-notes.js';
 import { LAST_BACKUP_NAME, LAST_CHECKPOINT_NAME } from '../../src/engine/files/file-names.js';
 import { open } from '../../src/index.js';
-import type { SimEnv } from '../../src/sim/env/sim-env.js';
+import type { Db } from '../../src/library/embedded/open.js';
+import type { SimEnv } from '../../src/tools/sim/env/sim-env.js';
 import { hasPosix } from '../support/requires.js';
 import { BACKUPS, openOn } from './backup-fixture.js';
 import { drive } from './log/log-fixture.js';

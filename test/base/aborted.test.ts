@@ -1,7 +1,7 @@
 import { getEventListeners } from 'node:events';
 import { describe, expect, it } from 'vitest';
 import { aborted, sleepUntilAborted, unlessAborted } from '../../src/base/time/aborted.js';
-import { SimClock } from '../../src/sim/env/sim-clock.js';
+import { SimClock } from '../../src/tools/sim/env/sim-clock.js';
 
 describe('aborted', () => {
   it('rejects with the reason, whether it comes before or after', async () => {

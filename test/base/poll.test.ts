@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Poller, type PollOptions, sleepUntil } from '../../src/base/time/poll.js';
-import { SimClock } from '../../src/sim/env/sim-clock.js';
+import { SimClock } from '../../src/tools/sim/env/sim-clock.js';
 
 /**
  * Runs a loop to its end. Returns its result or error, and the times at which it called `attempt`, which returns their

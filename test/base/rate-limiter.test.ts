@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { RateLimiter } from '../../src/base/time/rate-limiter.js';
-import { SimClock } from '../../src/sim/env/sim-clock.js';
+import { SimClock } from '../../src/tools/sim/env/sim-clock.js';
 
 describe('RateLimiter', () => {
   it('shares the rate among concurrent callers, and saves up little while it is idle', async () => {

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
 import { atomicPut, combinedPut, updatedValue, type UpdatingPut } from '../../src/base/rows/row-update.js';
 import { decodeNumber, encodeNumber, NUMBER_BYTES_MAX } from '../../src/base/rows/stored-number.js';
-import { encodeMsgpack } from '../../src/encoding/msgpack.js';
+import { encodeMsgpack } from '../../src/library/encoding/msgpack.js';
 
 const EDGES = [5, 7, 8, 15, 16, 31, 32, 52].flatMap((bits) => [-1, 0, 1].map((by) => 2 ** bits + by));
 const NUMBERS = [0, 0.5, 1e-7, 0.0000012345678901234567, ...EDGES].flatMap((one) => [one, 0 - one]);

@@ -16,7 +16,7 @@ import {
   variant,
   when,
 } from '../../src/base/bytes/schema.js';
-import { FieldReader } from '../../src/rpc/messages/field-reader.js';
+import { FieldReader } from '../../src/cluster/rpc/messages/field-reader.js';
 
 type Shape =
   | { readonly kind: 'dot'; readonly label?: string }

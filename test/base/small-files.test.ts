@@ -5,9 +5,9 @@ import { checksumLine } from '../../src/base/files/checksum-line.js';
 import { parseObject, readObjectFile } from '../../src/base/files/json-file.js';
 import { replaceTextSteps } from '../../src/base/files/replace-file.js';
 import { runBlocking } from '../../src/base/files/sync-steps.js';
-import { LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
-import type { MemFs } from '../../src/sim/env/mem-fs.js';
-import { createSimEnv } from '../../src/sim/env/sim-env.js';
+import { LOSE_UNSYNCED } from '../../src/tools/sim/env/mem-crash.js';
+import type { MemFs } from '../../src/tools/sim/env/mem-fs.js';
+import { createSimEnv } from '../../src/tools/sim/env/sim-env.js';
 
 it('a checksum line has the CRC-32 of UTF-8 in eight digits', () => {
   expect(checksumLine('123456789')).toBe('cbf43926\n');

@@ -4,7 +4,7 @@
  */
 
 import { expect } from 'vitest';
-import type { DatabaseTransaction } from '../../src/api/database.js';
+import type { DatabaseTransaction } from '../../src/library/types/database.js';
 import type { Shape } from './shapes.js';
 
 type Test = (title: string, body: (shape: Shape) => Promise<void>) => void;

@@ -4,8 +4,8 @@
  */
 
 import { describe, expect, it } from 'vitest';
+import type { BatchInput, DeleteOptions, Key, PutOptions, Value } from '../../src/base/arguments/types.js';
 import type { ScanOptions } from '../../src/engine/requests.js';
-import type { BatchInput, DeleteOptions, Key, PutOptions, Value } from '../../src/requests/types.js';
 
 type Maybe<T> = T | Promise<T>;
 type Pair = { readonly key: Uint8Array; readonly value: Uint8Array };

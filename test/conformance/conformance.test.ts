@@ -1,9 +1,9 @@
 /** Tests every guarantee of the public API on every kind of machine. */
 
 import { beforeEach, describe, expect, it } from 'vitest';
+import type { Key, Value } from '../../src/base/arguments/types.js';
 import type { Db } from '../../src/engine/db.js';
 import type { OpenOptions } from '../../src/engine/options.js';
-import type { Key, Value } from '../../src/requests/types.js';
 import { rowsOf, text } from '../engine/db-fixture.js';
 import { type Machine, MACHINES } from './machines.js';
 

@@ -3,20 +3,20 @@
  * runs in a deterministic simulation, whose time passes only within `settled`.
  */
 
-import type { Database } from '../../src/api/database.js';
-// `open` loads this module on its first use, and simulated time would not wait for that.
-import '../../src/api/member-db.js';
-import { openDb } from '../../src/api/open.js';
 import type { Env } from '../../src/base/env.js';
+// `open` loads this module on its first use, and simulated time would not wait for that.
+import '../../src/library/embedded/member-db.js';
 import { PACKAGE_VERSION } from '../../src/base/version.js';
-import { connectWithEnv } from '../../src/client/index.js';
-import { collectionPrefix } from '../../src/encoding/collection-prefix.js';
 import type { OpenOptions } from '../../src/engine/options.js';
-import { type CrashPolicy, LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
-import type { MemFs, SimPlatform } from '../../src/sim/env/mem-fs.js';
-import type { SimProcess } from '../../src/sim/world/process.js';
-import type { Program, SharedMachine } from '../../src/sim/world/shared-machine.js';
-import { WORLD_START_MS } from '../../src/sim/world/world.js';
+import { connectWithEnv } from '../../src/library/client/index.js';
+import { openDb } from '../../src/library/embedded/open.js';
+import { collectionPrefix } from '../../src/library/encoding/collection-prefix.js';
+import type { Database } from '../../src/library/types/database.js';
+import { type CrashPolicy, LOSE_UNSYNCED } from '../../src/tools/sim/env/mem-crash.js';
+import type { MemFs, SimPlatform } from '../../src/tools/sim/env/mem-fs.js';
+import type { SimProcess } from '../../src/tools/sim/world/process.js';
+import type { Program, SharedMachine } from '../../src/tools/sim/world/shared-machine.js';
+import { WORLD_START_MS } from '../../src/tools/sim/world/world.js';
 import type { SimulatedCluster } from '../support/simulated-cluster.js';
 import { SimulatedWorld } from '../support/simulated-world.js';
 import { startMachine, startStores } from './machines.js';

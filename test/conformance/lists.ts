@@ -1,11 +1,11 @@
 /**
- * The part of the conformance suite for `find`, `live` and filtered counts in key order. test/lists has the tests for
+ * The part of the conformance suite for `find`, `live` and filtered counts in key order. test/library/queries has the tests for
  * indexes.
  */
 
 import { expect } from 'vitest';
-import type { Database, DatabaseRows } from '../../src/api/database.js';
-import type { LiveList, Query } from '../../src/lists/types.js';
+import type { LiveList, Query } from '../../src/library/queries/types.js';
+import type { Database, DatabaseRows } from '../../src/library/types/database.js';
 import type { Shape } from './shapes.js';
 
 type Test = (title: string, body: (shape: Shape) => Promise<void>) => void;

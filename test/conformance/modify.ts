@@ -1,8 +1,8 @@
 /** The part of the conformance suite for `modify` of plain handles. */
 
 import { expect, expectTypeOf, vi } from 'vitest';
-import type { Db } from '../../src/api/open.js';
-import type { TypedClient } from '../../src/client/index.js';
+import type { TypedClient } from '../../src/library/client/index.js';
+import type { Db } from '../../src/library/embedded/open.js';
 import { IS_FULL } from '../support/depth.js';
 import type { Shape } from './shapes.js';
 

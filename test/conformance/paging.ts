@@ -1,11 +1,11 @@
 /** The part of the conformance suite for `page` and `endOf`. The keys lie in different regions. */
 
 import { expect } from 'vitest';
-import type { DatabaseRows, DatabaseScan } from '../../src/api/database.js';
 import { endOf } from '../../src/base/prefix-end.js';
 import { Prng } from '../../src/base/prng.js';
-import type { Range } from '../../src/encoding/types.js';
-import type { Page } from '../../src/paging/types.js';
+import type { Range } from '../../src/library/encoding/types.js';
+import type { Page } from '../../src/library/queries/page-types.js';
+import type { DatabaseRows, DatabaseScan } from '../../src/library/types/database.js';
 import { repetitions } from '../support/depth.js';
 import type { Shape } from './shapes.js';
 

@@ -3,10 +3,10 @@
 import { describe, expect, it } from 'vitest';
 import { TimeoutError } from '../../src/base/errors.js';
 import { IN_METADATA } from '../../src/base/rows/metadata-key.js';
-import type { ClusterClient } from '../../src/client/cluster-client.js';
-import { ClusterScan } from '../../src/client/cluster-scan.js';
-import { CALLS_MAX } from '../../src/client/routing/call-queue.js';
-import { recordKeyOf } from '../../src/encoding/encoding-record.js';
+import type { ClusterClient } from '../../src/library/client/cluster-client.js';
+import { ClusterScan } from '../../src/library/client/cluster-scan.js';
+import { CALLS_MAX } from '../../src/library/client/routing/call-queue.js';
+import { recordKeyOf } from '../../src/library/encoding/encoding-record.js';
 import { patch } from '../support/patch.js';
 import { type ClusterForm, ENCODINGS, startClusterForm, storedKey } from './forms.js';
 

@@ -1,10 +1,10 @@
 /** Tests the recorded encodings of the root and of plain collections in every form of a database. */
 
 import { describe, expect, it, vi } from 'vitest';
-import type { Database } from '../../src/api/database.js';
-import type { Db } from '../../src/api/open.js';
 import { IN_METADATA } from '../../src/base/rows/metadata-key.js';
-import { recordKeyOf } from '../../src/encoding/encoding-record.js';
+import type { Db } from '../../src/library/embedded/open.js';
+import { recordKeyOf } from '../../src/library/encoding/encoding-record.js';
+import type { Database } from '../../src/library/types/database.js';
 import { type Form, type FormName, startClusterForm, startEmbedded, STORED, storedKey } from './forms.js';
 
 const JSON_ROWS = { keyEncoding: 'utf8', valueEncoding: 'json' } as const;

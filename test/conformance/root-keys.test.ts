@@ -1,10 +1,10 @@
 /** The root of a database leaves out the rows of collections and locks, in every form of a database. */
 
 import { describe, expect, it } from 'vitest';
-import type { Database, DatabaseScan } from '../../src/api/database.js';
-import type { Db } from '../../src/api/open.js';
 import type { Change } from '../../src/base/rows/change.js';
 import { splitCollectionKey } from '../../src/base/rows/collection-key.js';
+import type { Db } from '../../src/library/embedded/open.js';
+import type { Database, DatabaseScan } from '../../src/library/types/database.js';
 import { hexOf, markedHashes } from '../support/marked-hashes.js';
 import { type Form, type FormName, startClusterForm, startEmbedded, STORED, storedKey } from './forms.js';
 

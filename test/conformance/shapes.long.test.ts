@@ -4,8 +4,8 @@
  */
 
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import type { DatabaseRows, DatabaseScan, DatabaseTransaction } from '../../src/api/database.js';
 import { Prng } from '../../src/base/prng.js';
+import type { DatabaseRows, DatabaseScan, DatabaseTransaction } from '../../src/library/types/database.js';
 import { testAtomicOperations, testLargeReadSet } from './atomic-operations.js';
 import { describeAwaitedStore } from './awaited-store.js';
 import { testFilters, testFind, testLive } from './lists.js';

@@ -1,6 +1,6 @@
 /** Gives the tests of the `Database` interface one database without encodings, and one with them, in each form. */
 
-import type { Database } from '../../src/api/database.js';
+import type { Database } from '../../src/library/types/database.js';
 import { ENCODINGS, type Form, type FormName, startClusterForm, startEmbedded, storedKey } from './forms.js';
 
 /**

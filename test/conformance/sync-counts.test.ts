@@ -1,8 +1,8 @@
 /** Counts the syncs of the calls that write many times, and cuts the power as soon as such a call has ended. */
 
 import { describe, expect, it } from 'vitest';
-import { VERSION_MAX, VERSION_MIN } from '../../src/members/protocol.js';
-import { CITY, defineUsers, keyAt, putUsers, userAt, type Users } from '../indexes/fixture.js';
+import { VERSION_MAX, VERSION_MIN } from '../../src/library/multi-process/protocol.js';
+import { CITY, defineUsers, keyAt, putUsers, userAt, type Users } from '../library/indexes/fixture.js';
 import { type EmbeddedForm, ENCODINGS, startEmbedded } from './forms.js';
 
 /** The rows take ten steps. */

@@ -3,15 +3,15 @@
  * client. Only the type check reads this file. It also covers the types of collections and batches on each shape.
  */
 
+import { endOf } from '../../src/index.js';
+import type { Database, DatabaseOperation, Db, KeyRange, Page, Reader } from '../../src/index.js';
 import type {
   ClusterClient,
   ClusterCollection,
   ClusterScan,
   TypedBatchInput,
   TypedClient,
-} from '../../src/client/index.js';
-import { endOf } from '../../src/index.js';
-import type { Database, DatabaseOperation, Db, KeyRange, Page, Reader } from '../../src/index.js';
+} from '../../src/library/client/index.js';
 
 export async function onBytes(db: Db | ClusterClient): Promise<unknown[]> {
   await db.put('a', 'b', { ttlMs: 5 });

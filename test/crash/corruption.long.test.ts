@@ -8,7 +8,7 @@
 import { describe, expect, it } from 'vitest';
 import { NokvError } from '../../src/base/errors.js';
 import type { Db } from '../../src/engine/db.js';
-import type { MemFs } from '../../src/sim/env/mem-fs.js';
+import type { MemFs } from '../../src/tools/sim/env/mem-fs.js';
 import { filesBelow } from '../engine/db-fixture.js';
 import { SEED, stride } from '../support/depth.js';
 import { type Damage, damages, type Ending, smallWorkdir, TINY, type Workdir } from './damage.js';

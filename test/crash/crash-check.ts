@@ -9,7 +9,7 @@
 import { parseFileName, SET_ASIDE_SUFFIX } from '../../src/engine/files/file-names.js';
 import type { OpenOptions } from '../../src/engine/options.js';
 import { isKeptTail } from '../../src/engine/recovery/kept-tails.js';
-import type { MemFs } from '../../src/sim/env/mem-fs.js';
+import type { MemFs } from '../../src/tools/sim/env/mem-fs.js';
 import { filesBelow } from '../engine/db-fixture.js';
 import { expectNothingPlain } from '../support/encryption.js';
 import { type Content, type History, type Promised, readContent } from './history.js';

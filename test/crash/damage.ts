@@ -1,8 +1,8 @@
 /** Builds a small workdir with every kind of file, and enumerates every way to corrupt one byte or one file of it. */
 
 import type { OpenOptions } from '../../src/engine/options.js';
-import { KEEP_UNSYNCED } from '../../src/sim/env/mem-crash.js';
-import { MemFs } from '../../src/sim/env/mem-fs.js';
+import { KEEP_UNSYNCED } from '../../src/tools/sim/env/mem-crash.js';
+import { MemFs } from '../../src/tools/sim/env/mem-fs.js';
 import { filesBelow } from '../engine/db-fixture.js';
 import { overwrite, truncate } from '../support/files.js';
 import { History, type Write } from './history.js';

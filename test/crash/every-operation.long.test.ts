@@ -11,9 +11,9 @@
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
 import type { Durability } from '../../src/engine/options.js';
-import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
-import { MemFs } from '../../src/sim/env/mem-fs.js';
-import type { MemOperation } from '../../src/sim/env/mem-operation.js';
+import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../src/tools/sim/env/mem-crash.js';
+import { MemFs } from '../../src/tools/sim/env/mem-fs.js';
+import type { MemOperation } from '../../src/tools/sim/env/mem-operation.js';
 import { repetitions, SEED, stride } from '../support/depth.js';
 import { keyIf } from '../support/encryption.js';
 import { type PlatformName, PLATFORMS } from '../support/platforms.js';

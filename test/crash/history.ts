@@ -3,10 +3,10 @@
  * issued, so the content after a crash must equal that after some whole operation, at or after the last promised one.
  */
 
+import type { BatchInput } from '../../src/base/arguments/types.js';
 import { hasCode, IoError, NokvError } from '../../src/base/errors.js';
 import type { Db } from '../../src/engine/db.js';
 import type { Durability } from '../../src/engine/options.js';
-import type { BatchInput } from '../../src/requests/types.js';
 
 /** Content of a database: values by key. */
 export type Content = ReadonlyMap<string, Buffer>;

@@ -1,6 +1,6 @@
 /** Waiting for a simulated database: time moves on while it does, and a wait without end is an error. */
 
-import type { SimClock } from '../../src/sim/env/sim-clock.js';
+import type { SimClock } from '../../src/tools/sim/env/sim-clock.js';
 
 /** Simulated time per turn; retries of background work come after half a second. */
 const TICK_MS = 50;

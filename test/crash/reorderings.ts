@@ -7,8 +7,8 @@
  */
 
 import type { Prng } from '../../src/base/prng.js';
-import type { ChosenCrash, CrashPiece } from '../../src/sim/env/mem-crash.js';
-import type { MemFs } from '../../src/sim/env/mem-fs.js';
+import type { ChosenCrash, CrashPiece } from '../../src/tools/sim/env/mem-crash.js';
+import type { MemFs } from '../../src/tools/sim/env/mem-fs.js';
 
 /** How many operations may be out of order. */
 const OPERATIONS_MAX = 3;

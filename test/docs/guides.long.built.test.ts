@@ -7,7 +7,7 @@ import { spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { connect } from '../../src/client/index.js';
+import { connect } from '../../src/library/client/index.js';
 import { startSmallCluster } from '../commands/support/small-cluster.js';
 import { cleanEnv, RUN_JS } from '../commands/support/spawn.js';
 import { hasPosix } from '../support/requires.js';

@@ -15,11 +15,21 @@ interface ImportRule {
 
 const COLUMNS_MAX = 100;
 
-/** Returns the folders in the picture of the layers, lowest first: from the bottom row up, and from left to right. */
+/** Returns the top-level folders in the picture of the source tree, lowest first, each with its listed subfolders. */
+function drawnFolders(): { name: string; subfolders: string[] }[] {
+  const picture = blocksOf('docs/internals/architecture.md').find(({ code }) => code.includes('One file per command'));
+  return (picture?.code.split(/\n(?= \w)/) ?? []).reverse().map((rows) => ({
+    name: rows.trim().split(' ')[0]!,
+    subfolders: Array.from(rows.matchAll(/> (.+)/g), ([, names]) => names!.split(' ')).flat(),
+  }));
+}
+
+/** Returns the layers in the picture, lowest first. A folder that consists of its listed subfolders is no layer. */
 function drawnLayers(): string[] {
-  const picture = blocksOf('docs/internals/architecture.md').find(({ code }) => code.includes('| Foundations'));
-  const rows = Array.from(picture?.code.matchAll(/^ \|[^|]+\|([^|]+)\|$/gm) ?? []);
-  return rows.reverse().flatMap(([, folders = '']) => folders.trim().split(/ +/));
+  return drawnFolders().flatMap(({ name, subfolders }) => {
+    const hasMore = subfolders.length === 0 || readdirSync(join(ROOT, 'src', name)).length > subfolders.length;
+    return [...(hasMore ? [name] : []), ...subfolders.map((subfolder) => `${name}/${subfolder}`)];
+  });
 }
 
 /** Returns the layers from which the rules of dependency-cruiser let a layer import, including the layer itself. */
@@ -38,7 +48,11 @@ function importableFrom(layer: string, layers: readonly string[]): string[] {
 describe('the picture of the layers', () => {
   it('shows each top-level folder of src once', () => {
     const folders = readdirSync(join(ROOT, 'src')).filter((name) => !name.startsWith('.'));
-    expect(drawnLayers().sort()).toEqual(folders.sort());
+    expect(
+      drawnFolders()
+        .map(({ name }) => name)
+        .sort(),
+    ).toEqual(folders.sort());
   });
 
   it('allows the same imports as the layers of .dependency-cruiser.cjs', () => {

@@ -1,7 +1,6 @@
 /** A new database compresses its tables and its value log, and no call of the API can tell. */
 
 import { describe, expect, it } from 'vitest';
-import { type Db, openDb } from '../../src/api/open.js';
 import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
 import { Prng } from '../../src/base/prng.js';
 import { CLUSTER, writeMode } from '../../src/engine/files/mode-file.js';
@@ -9,7 +8,8 @@ import { checkWorkdir } from '../../src/engine/inspect/check-workdir.js';
 import type { OpenOptions } from '../../src/engine/options.js';
 import { openClusterDb } from '../../src/engine/region/cluster-db.js';
 import { valueLogBytes } from '../../src/engine/table-meta.js';
-import type { SimEnv } from '../../src/sim/env/sim-env.js';
+import { type Db, openDb } from '../../src/library/embedded/open.js';
+import type { SimEnv } from '../../src/tools/sim/env/sim-env.js';
 import { createDbEnv, rowsOf, text, WORKDIR } from './db-fixture.js';
 
 const KEYS = Array.from({ length: 60 }, (_, i) => `key-${String(i).padStart(2, '0')}`);

@@ -3,9 +3,9 @@
 import { type Db, openDb } from '../../src/engine/db.js';
 import { startJob } from '../../src/engine/jobs.js';
 import type { OpenOptions } from '../../src/engine/options.js';
-import type { MemFs } from '../../src/sim/env/mem-fs.js';
-import { createSimEnv, type SimEnv, type SimEnvOptions } from '../../src/sim/env/sim-env.js';
-import type { StepPolicy } from '../../src/sim/env/sim-executor.js';
+import type { MemFs } from '../../src/tools/sim/env/mem-fs.js';
+import { createSimEnv, type SimEnv, type SimEnvOptions } from '../../src/tools/sim/env/sim-env.js';
+import type { StepPolicy } from '../../src/tools/sim/env/sim-executor.js';
 
 export const WORKDIR = '/db';
 

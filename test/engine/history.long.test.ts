@@ -13,7 +13,7 @@ import { writeMode } from '../../src/engine/files/mode-file.js';
 import { listWorkdir } from '../../src/engine/inspect/workdir-files.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { type ClusterDb, openClusterDb } from '../../src/engine/region/cluster-db.js';
-import type { SimEnv } from '../../src/sim/env/sim-env.js';
+import type { SimEnv } from '../../src/tools/sim/env/sim-env.js';
 import { repetitions } from '../support/depth.js';
 import { utf8 } from '../support/utf8.js';
 import { createDbEnv, text, TINY, WORKDIR } from './db-fixture.js';

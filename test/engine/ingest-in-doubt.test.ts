@@ -6,9 +6,9 @@
 import { expect, it } from 'vitest';
 import type { NokvError } from '../../src/base/errors.js';
 import { TableWriter } from '../../src/engine/external/table-writer.js';
-import { LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
-import { MemFs } from '../../src/sim/env/mem-fs.js';
-import type { PendingSync } from '../../src/sim/env/mem-operation.js';
+import { LOSE_UNSYNCED } from '../../src/tools/sim/env/mem-crash.js';
+import { MemFs } from '../../src/tools/sim/env/mem-fs.js';
+import type { PendingSync } from '../../src/tools/sim/env/mem-operation.js';
 import { openOn, type Opened, SMALL } from '../crash/simulation.js';
 import { text } from '../support/utf8.js';
 

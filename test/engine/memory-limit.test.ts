@@ -1,16 +1,16 @@
 /** The default sizes, the memtable budget and the index cache of databases that share a thread with a memory limit. */
 
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { openDb as openApi } from '../../src/api/open.js';
 import { GIB, KIB, MIB } from '../../src/base/limits.js';
 import { ThreadMemory } from '../../src/base/thread-memory.js';
 import { RELEASE_IDLE_MS } from '../../src/engine/background/memtable-account.js';
 import { type Db, openDb } from '../../src/engine/db.js';
 import { type OpenOptions, resolveOptions } from '../../src/engine/options.js';
-import type { MemFs } from '../../src/sim/env/mem-fs.js';
-import { SimClock } from '../../src/sim/env/sim-clock.js';
-import type { SimEnvOptions } from '../../src/sim/env/sim-env.js';
-import { LocalMachine } from '../members/local-machine.js';
+import { openDb as openApi } from '../../src/library/embedded/open.js';
+import type { MemFs } from '../../src/tools/sim/env/mem-fs.js';
+import { SimClock } from '../../src/tools/sim/env/sim-clock.js';
+import type { SimEnvOptions } from '../../src/tools/sim/env/sim-env.js';
+import { LocalMachine } from '../library/multi-process/local-machine.js';
 import { createDbEnv, FLUSH_MANUALLY, type OpenedDb, text, WORKDIR } from './db-fixture.js';
 
 /** A thread whose databases each have a disk of their own. */

@@ -9,7 +9,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { CorruptionError, NokvError } from '../../src/base/errors.js';
 import { NodeExecutor } from '../../src/env/workers/node-executor.js';
 import { workerCode } from '../../src/env/workers/worker-code.js';
-import { RecordingLog } from '../../src/sim/env/sim-env.js';
+import { RecordingLog } from '../../src/tools/sim/env/sim-env.js';
 import { thrownBy } from '../support/outcomes.js';
 import { bundleFixture } from './fixtures/bundle.js';
 import type { TestJob } from './fixtures/job-worker.js';

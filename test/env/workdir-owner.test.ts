@@ -21,12 +21,12 @@ import {
 } from 'node:fs';
 import { basename, join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { openDb } from '../../src/api/open.js';
 import { DRAFT_PREFIX } from '../../src/base/files/marker-names.js';
 import { TableWriter } from '../../src/engine/external/table-writer.js';
 import { handOverSocket } from '../../src/env/hand-over.js';
 import { WorkdirSocket } from '../../src/env/lock/workdir-socket.js';
 import { NodeFs } from '../../src/env/node-fs.js';
+import { openDb } from '../../src/library/embedded/open.js';
 import { hasLinux, hasOptional } from '../support/requires.js';
 import { realDisk } from './real-disk.js';
 import { temporaryDirectory } from './temp-directory.js';

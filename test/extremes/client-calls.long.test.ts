@@ -6,7 +6,7 @@
 import { describe, expect, it } from 'vitest';
 import { NokvError } from '../../src/base/errors.js';
 import { KEY_BYTES_MAX } from '../../src/base/limits.js';
-import type { ClusterClient, ClusterTransaction } from '../../src/client/index.js';
+import type { ClusterClient, ClusterTransaction } from '../../src/library/client/index.js';
 import { ExtremeWorld, LAYOUTS } from './extreme-world.js';
 import { MANY, variantsOf } from './variants.js';
 

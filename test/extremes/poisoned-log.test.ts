@@ -5,11 +5,11 @@
 import { describe, expect, it } from 'vitest';
 import { KEY_BYTES_MAX } from '../../src/base/limits.js';
 import { wallMsOf } from '../../src/base/time/timestamp.js';
+import type { Peer } from '../../src/cluster/raftstore/peer.js';
+import { encodeRegionEntry, type RegionEntry } from '../../src/cluster/raftstore/region/entry.js';
+import { STORE_KEY } from '../../src/cluster/raftstore/region/store-rows.js';
 import { KIND_PUT } from '../../src/engine/entry.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM, commitRecordsOf } from '../../src/engine/key.js';
-import type { Peer } from '../../src/raftstore/peer.js';
-import { encodeRegionEntry, type RegionEntry } from '../../src/raftstore/region/entry.js';
-import { STORE_KEY } from '../../src/raftstore/region/store-rows.js';
 import { ExtremeWorld } from './extreme-world.js';
 
 const LAST_VERSION = Number.MAX_SAFE_INTEGER;

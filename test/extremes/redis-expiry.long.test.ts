@@ -4,7 +4,7 @@
  */
 
 import { describe, expect, it } from 'vitest';
-import { reachCluster } from '../../src/client/reach-cluster.js';
+import { reachCluster } from '../../src/library/client/reach-cluster.js';
 import { ClusterBackend } from '../../src/redis/backend/cluster/cluster-backend.js';
 import { embedded, Peers } from '../redis/push/peers.js';
 import { ExtremeWorld, LAYOUTS } from './extreme-world.js';

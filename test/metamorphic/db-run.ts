@@ -6,6 +6,7 @@
  * exposes a database that retains or shares them.
  */
 
+import type { BatchInput } from '../../src/base/arguments/types.js';
 import type { Prng } from '../../src/base/prng.js';
 import { Prng as Random } from '../../src/base/prng.js';
 import { type Db, openDb } from '../../src/engine/db.js';
@@ -18,11 +19,10 @@ import { OwnedRows, type Row } from '../../src/engine/read/row.js';
 import type { Scan } from '../../src/engine/read/scan.js';
 import type { Snapshot } from '../../src/engine/read/snapshot.js';
 import type { ReadOptions } from '../../src/engine/requests.js';
-import type { BatchInput } from '../../src/requests/types.js';
-import type { MemFs } from '../../src/sim/env/mem-fs.js';
-import { SIM_START_MS, SimClock } from '../../src/sim/env/sim-clock.js';
-import { createSimEnv, type SimEnv } from '../../src/sim/env/sim-env.js';
-import { randomSteps } from '../../src/sim/env/sim-executor.js';
+import type { MemFs } from '../../src/tools/sim/env/mem-fs.js';
+import { SIM_START_MS, SimClock } from '../../src/tools/sim/env/sim-clock.js';
+import { createSimEnv, type SimEnv } from '../../src/tools/sim/env/sim-env.js';
+import { randomSteps } from '../../src/tools/sim/env/sim-executor.js';
 import { forbidHostSyncs } from '../support/host-syncs.js';
 import { MODEL_FAMILIES } from '../support/model.js';
 import { type Answer, keyOf, moved, textOf, textOfRows, textOfStored } from './answers.js';

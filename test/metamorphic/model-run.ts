@@ -3,7 +3,7 @@
  * crash may leave one of several states, and both continue from the one that was recovered.
  */
 
-import { SIM_START_MS } from '../../src/sim/env/sim-clock.js';
+import { SIM_START_MS } from '../../src/tools/sim/env/sim-clock.js';
 import {
   Model,
   MODEL_FAMILIES,

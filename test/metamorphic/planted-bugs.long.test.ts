@@ -14,7 +14,7 @@ import { HashIndex, NO_PLACE } from '../../src/engine/sst/hash-index.js';
 import { RecentWrites } from '../../src/engine/txn/recent-writes.js';
 import { Transaction } from '../../src/engine/txn/transaction.js';
 import { WriteSet } from '../../src/engine/txn/write-set.js';
-import { MemFs } from '../../src/sim/env/mem-fs.js';
+import { MemFs } from '../../src/tools/sim/env/mem-fs.js';
 import { patch } from '../support/patch.js';
 import { checkPrograms } from './check-programs.js';
 

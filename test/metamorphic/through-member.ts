@@ -3,16 +3,16 @@
  * receipts take.
  */
 
-import { openMember } from '../../src/api/member-db.js';
+import { decodeLogHeader, hasLogHeader, MAGIC_WAL, scanRecords } from '../../src/base/record-log/record-log.js';
 import type { Db } from '../../src/engine/db.js';
 import { entryKeyLength, entryKeyStart, entrySeq } from '../../src/engine/entry.js';
 import type { OpenOptions } from '../../src/engine/options.js';
 import { isReceiptKey } from '../../src/engine/receipt-keys.js';
 import { BatchScanner, WAL_BATCH } from '../../src/engine/wal/format.js';
-import { decodeLogHeader, hasLogHeader, MAGIC_WAL, scanRecords } from '../../src/log/record-log.js';
-import type { MemFs } from '../../src/sim/env/mem-fs.js';
-import type { SimEnv, SimEnvOptions } from '../../src/sim/env/sim-env.js';
-import { LocalMachine } from '../members/local-machine.js';
+import { openMember } from '../../src/library/embedded/member-db.js';
+import type { MemFs } from '../../src/tools/sim/env/mem-fs.js';
+import type { SimEnv, SimEnvOptions } from '../../src/tools/sim/env/sim-env.js';
+import { LocalMachine } from '../library/multi-process/local-machine.js';
 import { SKIP_HOOKS } from './option-sets.js';
 
 export class MemberProcess {

@@ -11,7 +11,7 @@ import { IS_FULL } from '../support/depth.js';
 import { Project } from './project.js';
 
 const DIRECTIVE = '// @ts-expect-error ';
-const APPLICATION = readFileSync(join(ROOT, 'test/indexes/application-types.ts'), 'utf8').replace(
+const APPLICATION = readFileSync(join(ROOT, 'test/library/indexes/application-types.ts'), 'utf8').replace(
   /\.\.\/\.\.\/src(.*)\/index\.js/g,
   'nokv$1',
 );

@@ -43,7 +43,8 @@ const sourcesOf = (files: readonly string[]): string[] =>
     .flatMap((name) => readFileSync(join(ROOT, name), 'utf8').match(/(?<=^\/\/ src\/)\S+$/gm) ?? []);
 
 /** The folders below `src` that the embedded database consists of. */
-const EMBEDDED = /^(requests|index\.ts$|(api|backup|base|encoding|engine|env|locks|lists|indexes|paging|views|log)\/)/;
+const EMBEDDED =
+  /^(index\.ts$|base\/(?!auth\/)|env\/(?!metrics\/)|(backup|engine|library\/(encoding|locks|queries|indexes|handles|types|embedded))\/)/;
 /** The files in those folders that concern a cluster or the Redis gateway. */
 const OF_CLUSTER = /^(engine\/region|env\/(net|x509))\/|cluster|raft|redis|lua|script-tools/;
 /** Those of them that an embedded database needs too. */
@@ -63,13 +64,13 @@ const SHARED_WITH_CLUSTER = [
   'env/net/descriptor-budget.ts',
   'env/net/lazy-net.ts',
   // The engine recognizes the Raft log in a workdir.
-  'log/raft-log-files.ts',
+  'base/record-log/raft-log-files.ts',
   // Defined collections are one class for both shapes.
-  'indexes/cluster/batch-group.ts',
-  'indexes/cluster/claim-order.ts',
-  'indexes/cluster/deferred-scan.ts',
-  'indexes/cluster/index-scan.ts',
-  'indexes/cluster/collection-write-queue.ts',
+  'library/indexes/cluster/batch-group.ts',
+  'library/indexes/cluster/claim-order.ts',
+  'library/indexes/cluster/deferred-scan.ts',
+  'library/indexes/cluster/index-scan.ts',
+  'library/indexes/cluster/collection-write-queue.ts',
 ];
 
 describe('the library', () => {

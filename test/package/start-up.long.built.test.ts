@@ -15,7 +15,7 @@ const SOURCES = JSON.parse(readFileSync(join(ROOT, 'dist/chunks.json'), 'utf8'))
 
 /** The parts of the library that a short command gets only by asking for them. */
 const OPTIONAL =
-  /^src\/(backup\/(?!backups)|locks\/(?!local-events)|engine\/(external\/|copy\/|watch\/watcher|shared\/reader)|client|rpc|raft|redis)/;
+  /^src\/(backup\/(?!backups)|library\/locks\/(?!local-events)|engine\/(external\/|copy\/|watch\/watcher|shared\/reader)|library\/client|cluster\/(rpc|raftstore)|raft|redis)/;
 
 /**
  * Answers the probe of the thread pool at once (src/env/pool-bypass.ts). On a busy machine, the pool may not get a core
@@ -61,7 +61,9 @@ describe('the library', () => {
     const atImport = loadedBy(`require('./entry/index.cjs')`);
     const { files, sources } = loadedBy(USE, temporaryDirectory());
     expect(sources).toEqual(atImport.sources);
-    expect(sources.filter((path) => /^src\/(client|rpc|raft|redis)/.test(path))).toEqual([]);
+    expect(sources.filter((path) => /^src\/(library\/client|cluster\/(rpc|raftstore)|raft|redis)/.test(path))).toEqual(
+      [],
+    );
     expect(sources.filter((path) => /env\/s3\/|process-facts|index-host/.test(path))).toEqual([]);
     expect(packagesIn(sources)).toEqual([]);
     expect(files.filter((file) => file.startsWith(FOLDER)).length).toBeLessThanOrEqual(25);
@@ -73,18 +75,22 @@ describe('the library', () => {
 
   it('loads backups, watches and locks at once, because the package may be replaced while the application runs', () => {
     expect(loadedBy(`require('./entry/index.cjs')`).sources).toEqual(
-      expect.arrayContaining(['src/backup/create-backup.ts', 'src/engine/watch/watcher.ts', 'src/locks/lock.ts']),
+      expect.arrayContaining([
+        'src/backup/create-backup.ts',
+        'src/engine/watch/watcher.ts',
+        'src/library/locks/lock.ts',
+      ]),
     );
   });
 
   it('loads MessagePack in `open`, because a read or write would report a failed load as a bad value', () => {
     const script = `require('./entry/index.cjs').open(process.argv[1], { valueEncoding: 'msgpack' }).then((db) => db.close())`;
-    expect(loadedBy(script, temporaryDirectory()).sources).toContain('src/encoding/msgpack.ts');
+    expect(loadedBy(script, temporaryDirectory()).sources).toContain('src/library/encoding/msgpack.ts');
   });
 
   it('loads the code of indexes only in `define`', () => {
     const hasIndexes = (script: string): boolean =>
-      loadedBy(script, temporaryDirectory()).sources.includes('src/indexes/write/row-writer.ts');
+      loadedBy(script, temporaryDirectory()).sources.includes('src/library/indexes/write/row-writer.ts');
     const define = `db.define('users', { keyEncoding: 'utf8', valueEncoding: 'json' })`;
     const script = `require('./entry/index.cjs').open(process.argv[1]).then((db) => ${define}.then(() => db.close()))`;
     expect([hasIndexes(USE), hasIndexes(script)]).toEqual([false, true]);
@@ -93,7 +99,7 @@ describe('the library', () => {
   it('loads the code of `multiProcess` only with that option', () => {
     const membersIn = (script: string): string[] =>
       loadedBy(script, temporaryDirectory()).sources.filter((path) =>
-        /^src\/(members\/|env\/members\/|api\/member-db)/.test(path),
+        /^src\/(library\/multi-process\/|env\/members\/|library\/embedded\/member-db)/.test(path),
       );
     expect(membersIn(USE)).toEqual([]);
     expect(membersIn(USE.replace('{ value', '{ multiProcess: true, value'))).toContain('src/env/members/owner-code.ts');
@@ -102,7 +108,7 @@ describe('the library', () => {
   it('loads no code of the cluster client for `multiProcess`', () => {
     const script = USE.replace('{ value', '{ multiProcess: true, value');
     const { sources } = loadedBy(script, temporaryDirectory());
-    expect(sources.filter((path) => /^src\/(client|raft|redis)/.test(path))).toEqual([]);
+    expect(sources.filter((path) => /^src\/(library\/client|cluster\/raftstore|raft|redis)/.test(path))).toEqual([]);
   });
 
   it('loads the code of encryption only with a key', () => {
@@ -181,7 +187,7 @@ describe('the command line', () => {
         name,
         '--workdir',
         workdir,
-      ).sources.includes('src/indexes/write/row-writer.ts');
+      ).sources.includes('src/library/indexes/write/row-writer.ts');
     expect([
       hasIndexes('plain', 'put', 'k', '1', '--value-encoding', 'json', '--quiet'),
       hasIndexes('plain', 'get', 'k'),
@@ -210,7 +216,7 @@ it('can load every chunk, and has no code for instance metadata', () => {
   expect(files.filter((file) => pattern.test(readFileSync(file, 'utf8').replaceAll('\\\n', '')))).toEqual([]);
 });
 
-it.each(['src/node/redis/worker-threads.ts', 'src/bench/reader-threads.ts'])(
+it.each(['src/server/redis/worker-threads.ts', 'src/tools/bench/reader-threads.ts'])(
   'exports `serve` from the chunk of %s, which a ModuleThread imports',
   (source) => {
     const file = Object.keys(SOURCES).find((name) => SOURCES[name]?.includes(source));

@@ -5,12 +5,12 @@
 
 import { viewOf } from '../../src/base/bytes/codec.js';
 import { crc32 } from '../../src/base/bytes/crc32.js';
+import { FORMAT_VERSION } from '../../src/base/record-log/format-version.js';
+import { LOG_HEADER_BYTES, RECORD_HEADER_BYTES } from '../../src/base/record-log/record-log.js';
 import { EXTERNAL_FORMAT_VERSION, FOOTER_BYTES } from '../../src/engine/sst/format.js';
 import { VALUE_LOG_FORMAT_COMPRESSED } from '../../src/engine/vlog/format.js';
 import { readWalHeader } from '../../src/engine/wal/reader.js';
-import { FORMAT_VERSION } from '../../src/log/format-version.js';
-import { LOG_HEADER_BYTES, RECORD_HEADER_BYTES } from '../../src/log/record-log.js';
-import { MemFs } from '../../src/sim/env/mem-fs.js';
+import { MemFs } from '../../src/tools/sim/env/mem-fs.js';
 import { type Ending, smallWorkdir, TINY, type Workdir } from '../crash/damage.js';
 import { History } from '../crash/history.js';
 import { WORKDIR } from '../crash/simulation.js';

@@ -6,9 +6,9 @@
 
 import type { Db } from '../../src/engine/db.js';
 import type { OpenOptions } from '../../src/engine/options.js';
-import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
-import { MemFs } from '../../src/sim/env/mem-fs.js';
-import type { MemOperation } from '../../src/sim/env/mem-operation.js';
+import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../src/tools/sim/env/mem-crash.js';
+import { MemFs } from '../../src/tools/sim/env/mem-fs.js';
+import type { MemOperation } from '../../src/tools/sim/env/mem-operation.js';
 import { CrashChecker } from '../crash/crash-check.js';
 import { History, type Write } from '../crash/history.js';
 import { openOn, SMALL } from '../crash/simulation.js';

@@ -5,7 +5,7 @@
 
 import { NokvError } from '../../src/base/errors.js';
 import type { OpenOptions } from '../../src/engine/options.js';
-import type { MemFs } from '../../src/sim/env/mem-fs.js';
+import type { MemFs } from '../../src/tools/sim/env/mem-fs.js';
 import { CrashChecker } from '../crash/crash-check.js';
 import type { History } from '../crash/history.js';
 import { readContent } from '../crash/history.js';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { FailureLog } from '../../src/redis/stats/failure-log.js';
-import { createSimEnv } from '../../src/sim/env/sim-env.js';
+import { createSimEnv } from '../../src/tools/sim/env/sim-env.js';
 
 describe('FailureLog', () => {
   it('logs the first failure of a kind at once, and further ones once a second', () => {

@@ -6,7 +6,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Clock, Env } from '../../src/base/env.js';
 import { Prng } from '../../src/base/prng.js';
-import { reachCluster } from '../../src/client/reach-cluster.js';
+import { reachCluster } from '../../src/library/client/reach-cluster.js';
 import type { Backend } from '../../src/redis/backend.js';
 import { ClusterBackend } from '../../src/redis/backend/cluster/cluster-backend.js';
 import { DATA_COMMANDS } from '../../src/redis/commands/data-commands.js';

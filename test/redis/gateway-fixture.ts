@@ -4,7 +4,7 @@ import { SCRIPT_TOOLS } from '../../src/env/script-tools.js';
 import { GatewayConfig, type GatewayConfigInput } from '../../src/redis/config.js';
 import { Gateway } from '../../src/redis/gateway.js';
 import type { ServerFacts } from '../../src/redis/session/client.js';
-import { createSimEnv, type SimEnv } from '../../src/sim/env/sim-env.js';
+import { createSimEnv, type SimEnv } from '../../src/tools/sim/env/sim-env.js';
 import { MemNet, type MemClient } from './mem-net.js';
 import { MemoryBackend } from './memory-backend.js';
 import { TOY_COMMANDS } from './toy-commands.js';

@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { openDb } from '../../src/engine/db.js';
-import { LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
+import { LOSE_UNSYNCED } from '../../src/tools/sim/env/mem-crash.js';
 import { createDbEnv, text, WORKDIR } from '../engine/db-fixture.js';
 import { embedded } from './push/peers.js';
 

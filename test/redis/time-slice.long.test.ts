@@ -12,7 +12,7 @@ import { Batch } from '../../src/redis/backend/cluster/batch.js';
 import { ClusterBackend } from '../../src/redis/backend/cluster/cluster-backend.js';
 import { SharedThread } from '../../src/redis/backend/cluster/shared-thread.js';
 import type { Workers } from '../../src/redis/backend/worker/worker-call.js';
-import { inlineWorkers } from '../../src/sim/nodes/gateway.js';
+import { inlineWorkers } from '../../src/tools/sim/nodes/gateway.js';
 import { patch } from '../support/patch.js';
 import { OneNodeCluster } from './backend/cluster/cluster-fixture.js';
 import { embedded, Peers } from './push/peers.js';

@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { RELEASES } from '../../scripts/lib/releases.mjs';
-import { CLUSTER_VERSION_MAX } from '../../src/rpc/messages/cluster-record.js';
+import { CLUSTER_VERSION_MAX } from '../../src/cluster/rpc/messages/cluster-record.js';
 import { read } from '../docs/markdown.js';
 import { hasRelease } from './has-release.js';
 

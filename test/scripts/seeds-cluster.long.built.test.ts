@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { RARE_BRANCHES } from '../../src/base/simulation.js';
-import { Counts } from '../../src/sim/counts.js';
-import { FAULT_KINDS } from '../../src/sim/plan.js';
-import { addPlain } from '../../src/sim/report-json.js';
-import { COUNT_OF_KIND } from '../../src/sim/run-seeds.js';
+import { Counts } from '../../src/tools/sim/counts.js';
+import { FAULT_KINDS } from '../../src/tools/sim/plan.js';
+import { addPlain } from '../../src/tools/sim/report-json.js';
+import { COUNT_OF_KIND } from '../../src/tools/sim/run-seeds.js';
 import { IS_FULL, repetitions, SEED } from '../support/depth.js';
 import { POSITIVE } from './run-driver.js';
 import { expectNoViolation, SEEDS_TIMEOUT } from './simulate.js';

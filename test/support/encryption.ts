@@ -7,8 +7,8 @@ import { expect } from 'vitest';
 import { importKey } from '../../src/base/crypto/secret-key.js';
 import type { Env } from '../../src/base/env.js';
 import { withEncryption } from '../../src/engine/encryption/encrypted-fs.js';
-import type { MemFs } from '../../src/sim/env/mem-fs.js';
-import { findPlainFile, SIM_KEY } from '../../src/sim/world/encryption.js';
+import type { MemFs } from '../../src/tools/sim/env/mem-fs.js';
+import { findPlainFile, SIM_KEY } from '../../src/tools/sim/world/encryption.js';
 
 export const IS_ENCRYPTION_FORCED = process.env['TEST_ENCRYPTION'] === '1';
 

@@ -1,6 +1,6 @@
 /** Enforces the rule that no asynchronous call syncs on the calling thread. */
 
-import type { MemFs } from '../../src/sim/env/mem-fs.js';
+import type { MemFs } from '../../src/tools/sim/env/mem-fs.js';
 
 /**
  * Makes such a sync throw an error that the engine does not handle, unless the test already observes them. Returns

@@ -1,6 +1,6 @@
 /** The platforms that a simulated machine can imitate. */
 
-import type { SimPlatform } from '../../src/sim/env/mem-fs.js';
+import type { SimPlatform } from '../../src/tools/sim/env/mem-fs.js';
 import { IS_FULL } from './depth.js';
 
 export const PLATFORMS = {

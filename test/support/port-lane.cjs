@@ -5,7 +5,7 @@
  */
 const { Server } = process.getBuiltinModule('node:net');
 
-/** src/playground/local-topology.ts searches five ranges, one for each kind of port. */
+/** src/tools/local-cluster/local-topology.ts searches five ranges, one for each kind of port. */
 const FIRST_PORT = 20_170;
 const RANGES = 5;
 const RANGE_PORTS = 1000;

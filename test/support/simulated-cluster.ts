@@ -6,13 +6,13 @@
  */
 
 import type { Env } from '../../src/base/env.js';
-import { type AdminOptions, ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
-import { type ClusterClient, type ConnectOptions, connectWithEnv } from '../../src/client/index.js';
-import { type PdMember, type PdMemberOptions, startPdMember } from '../../src/node/pd/member.js';
-import { type ClusterNode, type NodeOptions, startNode } from '../../src/node/store/node.js';
-import type { Peer, RaftTimes } from '../../src/raftstore/peer.js';
-import type { StoreAddress } from '../../src/rpc/messages/status.js';
-import type { Machine } from '../../src/sim/world/machine.js';
+import type { Peer, RaftTimes } from '../../src/cluster/raftstore/peer.js';
+import type { StoreAddress } from '../../src/cluster/rpc/messages/status.js';
+import { type AdminOptions, ClusterAdmin } from '../../src/library/client/admin/cluster-admin.js';
+import { type ClusterClient, type ConnectOptions, connectWithEnv } from '../../src/library/client/index.js';
+import { type PdMember, type PdMemberOptions, startPdMember } from '../../src/server/pd/member.js';
+import { type ClusterNode, type NodeOptions, startNode } from '../../src/server/store/node.js';
+import type { Machine } from '../../src/tools/sim/world/machine.js';
 import { ENGINE, regionsCutAt, SimulatedWorld } from './simulated-world.js';
 
 export const PORT = 20_170;

@@ -3,13 +3,13 @@
  */
 
 import type { Env } from '../../src/base/env.js';
+import type { InitialRegion } from '../../src/cluster/raftstore/region/initial-regions.js';
 import { startJob } from '../../src/engine/jobs.js';
-import type { InitialRegion } from '../../src/raftstore/region/initial-regions.js';
-import type { SimPlatform } from '../../src/sim/env/mem-fs.js';
-import type { Link } from '../../src/sim/net/link.js';
-import { SimNet } from '../../src/sim/net/sim-net.js';
-import { Machine, type MachineOptions } from '../../src/sim/world/machine.js';
-import { World } from '../../src/sim/world/world.js';
+import type { SimPlatform } from '../../src/tools/sim/env/mem-fs.js';
+import type { Link } from '../../src/tools/sim/net/link.js';
+import { SimNet } from '../../src/tools/sim/net/sim-net.js';
+import { Machine, type MachineOptions } from '../../src/tools/sim/world/machine.js';
+import { World } from '../../src/tools/sim/world/world.js';
 import { IS_ENCRYPTION_FORCED } from './encryption.js';
 
 const LINK = { delayUs: 100, jitterUs: 400, bytesPerUs: 100, lossPerMille: 0 };

@@ -13,8 +13,8 @@ import { collectionsOf, keyOf, userOf } from './users.mjs';
 
 register();
 const { withCluster } = await import('../../lib/cluster.ts');
-const { collectionPrefix } = await import('../../../src/encoding/collection-prefix.ts');
-const { ENTRIES_NAME, META_NAME, ROWS_NAME } = await import('../../../src/indexes/format/layout.ts');
+const { collectionPrefix } = await import('../../../src/library/encoding/collection-prefix.ts');
+const { ENTRIES_NAME, META_NAME, ROWS_NAME } = await import('../../../src/library/indexes/format/layout.ts');
 
 const WRITERS = 64;
 const CLIENTS = 4;

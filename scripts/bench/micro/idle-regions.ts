@@ -9,7 +9,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createNodeEnv } from '../../../src/env/node-env.js';
-import { startNode } from '../../../src/node/store/node.js';
+import { startNode } from '../../../src/server/store/node.js';
 
 const [count = 1000, seconds = 10] = process.argv.slice(2).map(Number);
 const base = mkdtempSync(join(tmpdir(), 'nokv-idle-'));

@@ -3,8 +3,8 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
 import { connect } from '../../../dist/client/index.js';
-import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.ts';
 import { createNodeEnv } from '../../../src/env/node-env.ts';
+import { ClusterAdmin } from '../../../src/library/client/admin/cluster-admin.ts';
 import { withCluster } from '../../lib/cluster.ts';
 import { prefixOf, rounded, splitKeysOf } from './costs.mjs';
 

@@ -13,7 +13,7 @@ import { prefixOf } from './costs.mjs';
 register();
 const { Prng } = await import('../../../src/base/prng.ts');
 const { timestampOf } = await import('../../../src/base/time/timestamp.ts');
-const { NO_REPLICA } = await import('../../../src/rpc/messages/status.ts');
+const { NO_REPLICA } = await import('../../../src/cluster/rpc/messages/status.ts');
 const { linkTo } = await import('./pd-link.mjs');
 
 const PAGE_MS = 3_000;

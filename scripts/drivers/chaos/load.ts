@@ -2,7 +2,7 @@
 
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
-import type * as ClientModule from '../../../src/client/index.js';
+import type * as ClientModule from '../../../src/library/client/index.js';
 import { codeOf, EXPECTED_CODES, type Random, type Run, Violation } from './run.js';
 
 export type Db = ClientModule.TypedClient<string, string>;

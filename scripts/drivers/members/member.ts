@@ -17,7 +17,7 @@ import {
   ROUND_CALLS,
   startCall,
   withIndexes,
-} from '../../../src/sim/scenarios/members/defined-rounds.js';
+} from '../../../src/tools/sim/scenarios/members/defined-rounds.js';
 import {
   ACCOUNTS,
   type Command,

@@ -10,13 +10,13 @@ import { HEAD_NAME } from '../../../src/base/member-site.js';
 import { walName } from '../../../src/engine/files/file-names.js';
 import { createNodeEnv } from '../../../src/env/node-env.js';
 import type * as Library from '../../../src/index.js';
-import { Head } from '../../../src/members/head.js';
+import { Head } from '../../../src/library/multi-process/head.js';
 import {
   checkIndexes,
   checkRows,
   definePeople,
   withIndexes,
-} from '../../../src/sim/scenarios/members/defined-rounds.js';
+} from '../../../src/tools/sim/scenarios/members/defined-rounds.js';
 import { THIS_BUILD } from '../../lib/cluster-plan.js';
 import { check, checkEqual, percentiles, range, type Run } from '../chaos/run.js';
 import { levelsOf, type Sample, sampleOf } from '../memory/levels.js';

@@ -9,7 +9,7 @@
  *   checkpoint:LIFE  the number of calls to the defined collection that the life had started before this put
  *   filler:N         rows that cause flushes and compactions
  *
- * Each life is also a writer of a defined collection (src/sim/scenarios/members/defined-rounds.ts).
+ * Each life is also a writer of a defined collection (src/tools/sim/scenarios/members/defined-rounds.ts).
  */
 
 import { Prng } from '../../../src/base/prng.js';

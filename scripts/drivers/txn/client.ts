@@ -7,10 +7,10 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { NokvError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
-import { connect, type ClusterClient } from '../../../src/client/index.js';
-import { Counts } from '../../../src/sim/counts.js';
-import { Bank } from '../../../src/sim/workloads/bank.js';
-import { Transactor } from '../../../src/sim/workloads/transactor.js';
+import { connect, type ClusterClient } from '../../../src/library/client/index.js';
+import { Counts } from '../../../src/tools/sim/counts.js';
+import { Bank } from '../../../src/tools/sim/workloads/bank.js';
+import { Transactor } from '../../../src/tools/sim/workloads/transactor.js';
 import { Records } from './records.js';
 import { ACCOUNTS, ROWS } from './rows.js';
 

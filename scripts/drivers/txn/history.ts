@@ -1,10 +1,10 @@
 /** Checks the clients' records of one epoch together with all versions in the nodes' workdirs. */
 
 import { createNodeEnv } from '../../../src/env/node-env.js';
-import type { Value } from '../../../src/sim/check/register.js';
-import { TransactionHistory } from '../../../src/sim/check/transaction-history.js';
-import { readWorkdir, type WrittenRow } from '../../../src/sim/nodes/workdir.js';
-import { AMOUNT } from '../../../src/sim/workloads/bank.js';
+import type { Value } from '../../../src/tools/sim/check/register.js';
+import { TransactionHistory } from '../../../src/tools/sim/check/transaction-history.js';
+import { readWorkdir, type WrittenRow } from '../../../src/tools/sim/nodes/workdir.js';
+import { AMOUNT } from '../../../src/tools/sim/workloads/bank.js';
 import { check } from '../chaos/run.js';
 import { checkMoney } from './money.js';
 import { plant } from './plant.js';

@@ -1,7 +1,7 @@
 /** Checks that the sum of all accounts is the same at every version that the disks have of any account. */
 
-import type { WrittenRow } from '../../../src/sim/nodes/workdir.js';
-import { Violation } from '../../../src/sim/violation.js';
+import type { WrittenRow } from '../../../src/tools/sim/nodes/workdir.js';
+import { Violation } from '../../../src/tools/sim/violation.js';
 
 /**
  * Returns the number of versions that were checked. `written` has all versions from several replicas, with the newest

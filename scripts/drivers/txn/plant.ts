@@ -1,6 +1,6 @@
 /** Puts one wrong read into a history: what the judge must find, to show that it would. */
 
-import type { WrittenRow } from '../../../src/sim/nodes/workdir.js';
+import type { WrittenRow } from '../../../src/tools/sim/nodes/workdir.js';
 import type { SavedTransaction } from './records.js';
 
 /** The history with one read, in its second half, that misses a commit which was acknowledged before it began. */

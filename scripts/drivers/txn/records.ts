@@ -6,9 +6,9 @@
 import { closeSync, openSync, readdirSync, readFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import type { NokvError } from '../../../src/base/errors.js';
-import { RecordedTransaction } from '../../../src/sim/check/transaction-history.js';
-import type { KnownTransaction } from '../../../src/sim/check/transaction-history.js';
-import type { Op } from '../../../src/sim/check/transactions.js';
+import { RecordedTransaction } from '../../../src/tools/sim/check/transaction-history.js';
+import type { KnownTransaction } from '../../../src/tools/sim/check/transaction-history.js';
+import type { Op } from '../../../src/tools/sim/check/transactions.js';
 
 export interface SavedTransaction extends KnownTransaction {
   /** False if the client died before the transaction ended. */

@@ -1,6 +1,6 @@
 /**
  * A member of either release that writes rounds of calls to a defined collection
- * (src/sim/scenarios/members/defined-rounds.ts).
+ * (src/tools/sim/scenarios/members/defined-rounds.ts).
  */
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
@@ -15,7 +15,7 @@ import {
   ROUND_CALLS,
   startCall,
   withIndexes,
-} from '../../../src/sim/scenarios/members/defined-rounds.js';
+} from '../../../src/tools/sim/scenarios/members/defined-rounds.js';
 import { range } from '../chaos/run.js';
 
 type Member = Pick<Db, 'define' | 'close'>;

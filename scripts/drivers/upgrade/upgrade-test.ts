@@ -5,7 +5,7 @@
 
 import { cpSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { CLUSTER_VERSION_MAX } from '../../../src/rpc/messages/cluster-record.js';
+import { CLUSTER_VERSION_MAX } from '../../../src/cluster/rpc/messages/cluster-record.js';
 import { type Node, THIS_BUILD } from '../../lib/cluster-plan.js';
 import { RELEASES } from '../../lib/releases.mjs';
 import { type Db, Load } from '../chaos/load.js';

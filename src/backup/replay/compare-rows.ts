@@ -4,6 +4,7 @@
  * workdir are compared on their own.
  */
 
+import { SYSTEM_FAMILY } from '../../base/arguments/families.js';
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { Clock } from '../../base/env.js';
 import { CATALOG_KEY } from '../../base/rows/catalog-key.js';
@@ -12,7 +13,6 @@ import type { BackupTotals } from '../../engine/digest/backup-digest.js';
 import { ContentDigest } from '../../engine/digest/content-digest.js';
 import { digestText } from '../../engine/digest/row-digest.js';
 import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM, FAMILY_SYSTEM, familyName } from '../../engine/key.js';
-import { SYSTEM_FAMILY } from '../../requests/families.js';
 import { BACKUP_FAMILIES } from '../cluster-backup.js';
 import { scanOf } from '../restore/database-sink.js';
 import { wholeRangeOf } from '../restore/restore-parts.js';

@@ -5,7 +5,7 @@ import { string as stringArgument } from '@oclif/core/args';
 import type { Command } from '@oclif/core/command';
 import { string } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
-import type { NamedKeys } from '../../transfer/app-data/collection-grants.js';
+import type { NamedKeys } from '../../tools/decoded-rows/collection-grants.js';
 import { keyFormatFlag } from '../flags/common-flags.js';
 import { toggle } from '../flags/flag-builders.js';
 import { type KeyFormat, parseText } from '../format/key-format.js';

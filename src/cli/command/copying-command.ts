@@ -3,8 +3,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from '@oclif/core/command';
 import { unlessAborted } from '../../base/time/aborted.js';
-import type { CopyProgress } from '../../client/admin/copy-wait.js';
-import type { ReportedCopy } from '../../diagnose/snapshot-report.js';
+import type { CopyProgress } from '../../library/client/admin/copy-wait.js';
+import type { ReportedCopy } from '../../tools/diagnose/snapshot-report.js';
 import { InspectingCommand } from './inspecting-command.js';
 
 /** After a signal, the work has this long to stop in good order. A request to a node that hangs would take longer. */

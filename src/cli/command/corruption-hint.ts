@@ -15,7 +15,7 @@ export async function refineCorruptionHint(error: unknown): Promise<void> {
   const { file } = error.details;
   if (error.code !== 'NOKV_CORRUPTION' || typeof file !== 'string') return;
   if (!error.hint.includes('"nokv repair"')) return;
-  const { adviseOnCorruption } = await import('../../diagnose/inspect/corruption-advice.js');
+  const { adviseOnCorruption } = await import('../../tools/diagnose/inspect/corruption-advice.js');
   const { hint } = await adviseOnCorruption({ file }, []);
   if (hint !== undefined) Object.assign(error, { hint });
 }

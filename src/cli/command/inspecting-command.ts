@@ -9,8 +9,8 @@
 
 import type { Command } from '@oclif/core/command';
 import { NokvError } from '../../base/errors.js';
-import type { CorruptionAdvice } from '../../diagnose/inspect/corruption-advice.js';
 import type { Finding } from '../../engine/inspect/findings.js';
+import type { CorruptionAdvice } from '../../tools/diagnose/inspect/corruption-advice.js';
 import { fold, foldOnTerminal } from '../format/fold.js';
 import type { KeyFormat } from '../format/key-format.js';
 import { type Column, type Row, type Table, tableLines } from '../format/table.js';
@@ -44,7 +44,7 @@ export abstract class InspectingCommand<T extends typeof Command> extends BaseCo
     if (!findings.some(isCorruption)) return undefined;
     const { file } = this.args as { file?: string };
     const { workdir } = this.flags as { workdir?: string };
-    const { adviseOnCorruption } = await import('../../diagnose/inspect/corruption-advice.js');
+    const { adviseOnCorruption } = await import('../../tools/diagnose/inspect/corruption-advice.js');
     return adviseOnCorruption({ file, workdir }, findings);
   }
 

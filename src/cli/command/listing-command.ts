@@ -2,9 +2,9 @@
 
 import type { Command } from '@oclif/core/command';
 import { formatTime } from '../../base/text/time-text.js';
-import type { ShownPages, ShownRow } from '../../transfer/app-data/app-view.js';
-import type { RowSearch } from '../../transfer/app-data/row-search.js';
-import type { RowFilter } from '../../transfer/filter/row-filter.js';
+import type { ShownPages, ShownRow } from '../../tools/decoded-rows/app-view.js';
+import type { RowFilter } from '../../tools/filter/row-filter.js';
+import type { RowSearch } from '../../tools/filter/row-search.js';
 import { checkJsonBytes } from '../format/json-limit.js';
 import { formatKey, type TextFormat } from '../format/key-format.js';
 import { jsonRowPieces } from '../format/row-json.js';

@@ -7,7 +7,7 @@ import { writeFileSync } from 'node:fs';
 import { IoError } from '../../base/errors.js';
 import { redactedCopy } from '../../base/text/redacted-copy.js';
 import { PACKAGE_VERSION } from '../../base/version.js';
-import type { Diagnosis } from '../../diagnose/checks/diagnosis.js';
+import type { Diagnosis } from '../../tools/diagnose/checks/diagnosis.js';
 
 export class Bundle {
   readonly #missing: { readonly part: string; readonly code: string }[] = [];

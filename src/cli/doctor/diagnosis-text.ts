@@ -3,7 +3,7 @@
 import chalk from 'chalk';
 import { harmless } from '../../base/text/harmless-text.js';
 import { formatCountOf, formatDuration } from '../../base/text/units.js';
-import { type Diagnosis, type Finding, SEVERITIES } from '../../diagnose/checks/diagnosis.js';
+import { type Diagnosis, type Finding, SEVERITIES } from '../../tools/diagnose/checks/diagnosis.js';
 import { fold, LINE_WIDTH } from '../format/fold.js';
 
 const LABEL_WIDTH = 9;

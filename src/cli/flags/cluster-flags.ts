@@ -4,7 +4,7 @@ import { custom, integer, option, string } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
 import { MIB, REGION_BYTES_MIN } from '../../base/limits.js';
 import { readableKey } from '../../base/text/escaped-text.js';
-import type { NewTopology } from '../../config/topology-file.js';
+import type { NewTopology } from '../../cluster/config/topology-file.js';
 import { type KeyFormat, parseBound } from '../format/key-format.js';
 import { keyFormatFlag } from './common-flags.js';
 import { sizeParser } from './rate-flag.js';

@@ -11,7 +11,7 @@ import {
   type CsvOptions,
   JSON_NAME,
   type ObjectFields,
-} from '../../transfer/import-format.js';
+} from '../../tools/json-lines/import-format.js';
 import type { Source } from '../io/source.js';
 import { inGroup, toggle } from './flag-builders.js';
 

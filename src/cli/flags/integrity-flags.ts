@@ -4,7 +4,12 @@ import { custom } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import { parseDuration } from '../../base/text/units.js';
-import { DAY_MS, DEFAULT_COMPARE, DEFAULT_SCRUB, type SweepLimits } from '../../raftstore/scrub/sweep-limits.js';
+import {
+  DAY_MS,
+  DEFAULT_COMPARE,
+  DEFAULT_SCRUB,
+  type SweepLimits,
+} from '../../cluster/raftstore/scrub/sweep-limits.js';
 import { inGroup } from './flag-builders.js';
 import { rateFlag } from './rate-flag.js';
 

@@ -4,7 +4,7 @@
  */
 
 import { printableText } from '../../base/text/escaped-text.js';
-import type { ShownRow } from '../../transfer/app-data/app-view.js';
+import type { ShownRow } from '../../tools/decoded-rows/app-view.js';
 import { base64Of } from './plain.js';
 
 /** Yields one line in pieces, because a large value may exceed the maximum length of a string. */

@@ -1,6 +1,6 @@
 /** Formats the value of a row for a listing. */
 
-import type { ShownRow } from '../../transfer/app-data/app-view.js';
+import type { ShownRow } from '../../tools/decoded-rows/app-view.js';
 import { formatPieces, type TextFormat } from './key-format.js';
 
 /** A listing of Redis keys mixes strings, which have the chosen format, with collections, which are JSON. */

@@ -2,7 +2,7 @@
 
 import { shellWord } from '../../base/text/shell-word.js';
 import { formatTime } from '../../base/text/time-text.js';
-import type { WrittenCertificate } from '../../config/certificates.js';
+import type { WrittenCertificate } from '../../cluster/config/certificates.js';
 
 export function certificateLines(written: WrittenCertificate): string[] {
   const { cert, key, ca, hosts } = written;

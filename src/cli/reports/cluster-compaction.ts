@@ -2,7 +2,7 @@
 
 import { NokvError } from '../../base/errors.js';
 import { formatBytes, formatCountOf, formatDuration } from '../../base/text/units.js';
-import type { StoreOutcome } from '../../client/admin/compact.js';
+import type { StoreOutcome } from '../../library/client/admin/compact.js';
 
 /** The sizes are null for a store that has not reached the end of its run. */
 interface StoreSummary {

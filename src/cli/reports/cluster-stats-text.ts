@@ -1,7 +1,7 @@
 /** Formats the stats of a cluster: its totals, the load of each store, and the storage engine of each store. */
 
 import { formatBytes, formatCount, formatCountOf } from '../../base/text/units.js';
-import { listAt, numberAt, type ShownStats, textAt } from '../../metrics/stats-fields.js';
+import { listAt, numberAt, type ShownStats, textAt } from '../../env/metrics/stats-fields.js';
 import { fieldLines } from '../format/fields.js';
 import { right, type Row, type Table } from '../format/table.js';
 import { type ClusterSample, storeTable } from '../top/cluster-view.js';

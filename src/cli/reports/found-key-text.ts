@@ -2,9 +2,9 @@
 
 import { formatTime } from '../../base/text/time-text.js';
 import { formatBytes } from '../../base/text/units.js';
-import type { FoundVersion } from '../../diagnose/inspect/find-key.js';
-import type { KeyInCluster } from '../../diagnose/inspect/key-in-cluster.js';
 import type { KeyHistory } from '../../engine/inspect/key-history.js';
+import type { FoundVersion } from '../../tools/diagnose/inspect/find-key.js';
+import type { KeyInCluster } from '../../tools/diagnose/inspect/key-in-cluster.js';
 import { formatKey, formatRange, type KeyFormat } from '../format/key-format.js';
 import { type Column, right, type Row } from '../format/table.js';
 

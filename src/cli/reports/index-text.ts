@@ -1,6 +1,6 @@
 /** Describes indexes for `nokv index list` and the shell. */
 
-import type { IndexInfo } from '../../indexes/types.js';
+import type { IndexInfo } from '../../library/indexes/types.js';
 
 /** An index, as --json prints it. An option appears only if the index has it. */
 export interface ListedIndex extends Pick<IndexInfo, 'name' | 'fields' | 'unique' | 'state'> {

@@ -1,6 +1,6 @@
 /** Draws the levels for a terminal, as one bar each over the same key space. */
 
-import type { LevelSpans } from '../../diagnose/inspect/level-spans.js';
+import type { LevelSpans } from '../../tools/diagnose/inspect/level-spans.js';
 import { LINE_WIDTH } from '../format/fold.js';
 import { shortened } from '../format/table.js';
 

@@ -1,8 +1,8 @@
 /** Formats the state of a manifest as text. */
 
 import { formatBytes, formatCount, formatCountOf } from '../../base/text/units.js';
-import type { LevelSpans } from '../../diagnose/inspect/level-spans.js';
 import type { ManifestReport } from '../../engine/inspect/manifest-report.js';
+import type { LevelSpans } from '../../tools/diagnose/inspect/level-spans.js';
 import { fieldLines } from '../format/fields.js';
 import { right, type Table } from '../format/table.js';
 import { levelBars } from './level-bars.js';

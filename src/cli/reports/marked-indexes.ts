@@ -5,7 +5,7 @@
 
 import { readableKey } from '../../base/text/escaped-text.js';
 import { shellWord } from '../../base/text/shell-word.js';
-import type { MarkedIndexes } from '../../indexes/tools/tools.js';
+import type { MarkedIndexes } from '../../library/indexes/tools/tools.js';
 
 /** Returns a listener that passes one warning for each collection to `caution`. */
 export function markReporter(caution: (text: string) => void): (marked: MarkedIndexes) => void {

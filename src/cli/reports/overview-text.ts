@@ -1,8 +1,8 @@
 /** Formats the overview of a workdir, with which `nokv stats` begins. */
 
 import { formatBytes, formatCount, formatCountOf } from '../../base/text/units.js';
-import type { RowCount, WorkdirOverview } from '../../diagnose/inspect/workdir-overview.js';
 import type { Mode } from '../../engine/files/mode-file.js';
+import type { RowCount, WorkdirOverview } from '../../tools/diagnose/inspect/workdir-overview.js';
 import { fieldLines } from '../format/fields.js';
 
 /** `freeBytes` is the free space of the file system, or null if it is unknown. */

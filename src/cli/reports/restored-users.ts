@@ -1,7 +1,7 @@
 /** Describes what the restore into a cluster has done about the users and roles. */
 
 import { formatCountOf } from '../../base/text/units.js';
-import type { RestoredUsers } from '../../cluster-backup/restore/restore-users.js';
+import type { RestoredUsers } from '../../tools/cluster-backup/restore/restore-users.js';
 
 export function restoredUsersText(users: RestoredUsers): string {
   switch (users.outcome) {

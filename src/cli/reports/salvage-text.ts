@@ -2,7 +2,7 @@
 
 import { NokvError } from '../../base/errors.js';
 import { formatCountOf } from '../../base/text/units.js';
-import type { SalvageReport } from '../../transfer/salvage.js';
+import type { SalvageReport } from '../../library/embedded/salvage.js';
 import { formatKey, type KeyFormat } from '../format/key-format.js';
 import { findingLines } from './findings-text.js';
 

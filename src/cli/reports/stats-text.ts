@@ -5,7 +5,7 @@
  */
 
 import { formatBytes, formatCount, formatCountOf, formatDuration, formatPercent } from '../../base/text/units.js';
-import { listAt, numberAt, type ShownStats, valueAt } from '../../metrics/stats-fields.js';
+import { listAt, numberAt, type ShownStats, valueAt } from '../../env/metrics/stats-fields.js';
 import { LABEL_WIDTH } from '../format/fields.js';
 import { fold, LINE_WIDTH } from '../format/fold.js';
 import { right, type Table } from '../format/table.js';

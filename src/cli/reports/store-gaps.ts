@@ -5,9 +5,9 @@ import { describeRange, type UserRange } from '../../base/key-range.js';
 import { formatTime } from '../../base/text/time-text.js';
 import { formatCount, formatCountOf } from '../../base/text/units.js';
 import type { RowRange } from '../../engine/requests.js';
-import type { ExportSource } from '../../transfer/open-snapshot.js';
-import type { RowPages } from '../../transfer/rows/row-store.js';
-import type { StoreGaps } from '../../transfer/store-snapshot.js';
+import type { ExportSource } from '../../tools/export/open-snapshot.js';
+import type { StoreGaps } from '../../tools/export/store-snapshot.js';
+import type { RowPages } from '../../tools/row-store/row-store.js';
 import { formatKey, type KeyFormat } from '../format/key-format.js';
 
 /** The text names this many keys of a transaction. --json has all of them. */

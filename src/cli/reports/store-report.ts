@@ -1,7 +1,7 @@
 /** Formats a store for the `nokv stores` commands. */
 
 import { formatBytes } from '../../base/text/units.js';
-import type { ReportedStore } from '../../rpc/messages/pd.js';
+import type { ReportedStore } from '../../cluster/rpc/messages/pd.js';
 import { right, type Row } from '../format/table.js';
 
 export const STORE_COLUMNS = [

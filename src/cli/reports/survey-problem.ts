@@ -1,7 +1,7 @@
 /** Sums up a survey of a cluster in one line, for `nokv top`, `nokv stats` and `nokv cluster health`. */
 
 import { formatCountOf } from '../../base/text/units.js';
-import type { ClusterSurvey } from '../../diagnose/survey.js';
+import type { ClusterSurvey } from '../../tools/diagnose/survey.js';
 
 /** Returns the problems as a list such as "1 store down, 3 regions degraded", or '' if there are none. */
 export function surveyProblem(survey: ClusterSurvey): string {

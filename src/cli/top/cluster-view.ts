@@ -1,7 +1,7 @@
 /** The `nokv top` view of a cluster: its stores, and the unhealthy or busiest regions. */
 
 import { formatBytes } from '../../base/text/units.js';
-import type { ClusterSurvey, RegionSurvey, StoreSurvey } from '../../diagnose/survey.js';
+import type { ClusterSurvey, RegionSurvey, StoreSurvey } from '../../tools/diagnose/survey.js';
 import { right, shortened, type Table } from '../format/table.js';
 import { bytes } from '../reports/stats-text.js';
 import { surveyProblem } from '../reports/survey-problem.js';

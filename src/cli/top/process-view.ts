@@ -9,7 +9,7 @@ import {
   syncHistograms,
   textAt,
   valueAt,
-} from '../../metrics/stats-fields.js';
+} from '../../env/metrics/stats-fields.js';
 import { right, shortened } from '../format/table.js';
 import { bytes, count, duration, percent } from '../reports/stats-text.js';
 import { type Metric, section, type View } from './view.js';

@@ -12,8 +12,8 @@ import { rateLimitFlag } from '../../cli/flags/rate-flag.js';
 import { parseTime } from '../../cli/flags/time-flag.js';
 import { idFlag, type ReportedBackup, reportedBackup } from '../../cli/reports/backup-text.js';
 import { restoredUsersText } from '../../cli/reports/restored-users.js';
-import type { RestoredCluster } from '../../cluster-backup/restore/restore-cluster.js';
-import type { RestoredUsers } from '../../cluster-backup/restore/restore-users.js';
+import type { RestoredCluster } from '../../tools/cluster-backup/restore/restore-cluster.js';
+import type { RestoredUsers } from '../../tools/cluster-backup/restore/restore-users.js';
 
 interface RestoreReport extends ReportedBackup {
   at?: string;
@@ -127,7 +127,7 @@ export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
       });
     }
     if (to !== undefined) return restoreBackup(from, to, options);
-    const { restoreClusterAt } = await import('../../cluster-backup/cluster-backups.js');
+    const { restoreClusterAt } = await import('../../tools/cluster-backup/cluster-backups.js');
     return restoreClusterAt(this.flags, from, { ...options, users, stagingDirectory });
   }
 
@@ -138,7 +138,7 @@ export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
         hint: 'To give up the restore into a workdir, move that directory aside',
       });
     }
-    const { abandonRestoreAt } = await import('../../cluster-backup/cluster-backups.js');
+    const { abandonRestoreAt } = await import('../../tools/cluster-backup/cluster-backups.js');
     const options = { signal: this.signal, stagingDirectory };
     const abandoned = await abandonRestoreAt(this.flags, options);
     this.log(

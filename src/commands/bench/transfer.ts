@@ -1,12 +1,7 @@
 /** `nokv bench transfer`: turns the flags into settings, runs the benchmark and publishes the reports. */
 
 import { boolean, integer, option, string } from '@oclif/core/flags';
-import { loadOptions } from '../../api/open-workdir.js';
 import { formatDuration } from '../../base/text/units.js';
-import { planReports, publish } from '../../bench/publish.js';
-import type { JsonReport } from '../../bench/report.js';
-import { TRANSFER_DEFAULTS as DEFAULTS, transferSettings } from '../../bench/transfer-settings.js';
-import { runTransfers, type TransferCluster } from '../../bench/transfer.js';
 import {
   benchReportFlags,
   benchRunFlags,
@@ -18,9 +13,14 @@ import {
 } from '../../cli/command/measuring-command.js';
 import { bytesFlag, clusterFlags, durationFlag } from '../../cli/flags/common-flags.js';
 import { inGroup } from '../../cli/flags/flag-builders.js';
-import { ClusterAdmin } from '../../client/admin/cluster-admin.js';
-import { connectTo } from '../../client/connect-to.js';
-import { reportRegions } from '../../diagnose/region-report.js';
+import { ClusterAdmin } from '../../library/client/admin/cluster-admin.js';
+import { connectTo } from '../../library/client/connect-to.js';
+import { loadOptions } from '../../library/embedded/open-workdir.js';
+import { planReports, publish } from '../../tools/bench/publish.js';
+import type { JsonReport } from '../../tools/bench/report.js';
+import { TRANSFER_DEFAULTS as DEFAULTS, transferSettings } from '../../tools/bench/transfer-settings.js';
+import { runTransfers, type TransferCluster } from '../../tools/bench/transfer.js';
+import { reportRegions } from '../../tools/diagnose/region-report.js';
 
 const DATABASE = 'DATABASE';
 

@@ -2,24 +2,7 @@
 
 import { basename } from 'node:path';
 import { boolean, integer, option, string } from '@oclif/core/flags';
-import { loadOptions } from '../../api/open-workdir.js';
 import { NokvError } from '../../base/errors.js';
-import { READ_MODES } from '../../bench/engine.js';
-import {
-  checkInstalled,
-  checkTransactions,
-  ENGINE_NAMES,
-  type EngineName,
-  parseEngines,
-  withoutReaders,
-} from '../../bench/engines.js';
-import { planReports, publish } from '../../bench/publish.js';
-import type { JsonReport } from '../../bench/report.js';
-import type { BenchRow } from '../../bench/rows.js';
-import { DEFAULTS, type GivenSettings, resolveSettings } from '../../bench/settings.js';
-import { VALUE_DATA } from '../../bench/values.js';
-import { DISTRIBUTIONS } from '../../bench/workloads.js';
-import { runHere, runYcsb } from '../../bench/ycsb.js';
 import {
   benchReportFlags,
   benchRunFlags,
@@ -32,7 +15,24 @@ import {
 import { bytesFlag, clusterFlags } from '../../cli/flags/common-flags.js';
 import { inGroup } from '../../cli/flags/flag-builders.js';
 import { hasWorkdirKey } from '../../cli/flags/key-flags.js';
-import { connectTo } from '../../client/connect-to.js';
+import { connectTo } from '../../library/client/connect-to.js';
+import { loadOptions } from '../../library/embedded/open-workdir.js';
+import { READ_MODES } from '../../tools/bench/engine.js';
+import {
+  checkInstalled,
+  checkTransactions,
+  ENGINE_NAMES,
+  type EngineName,
+  parseEngines,
+  withoutReaders,
+} from '../../tools/bench/engines.js';
+import { planReports, publish } from '../../tools/bench/publish.js';
+import type { JsonReport } from '../../tools/bench/report.js';
+import type { BenchRow } from '../../tools/bench/rows.js';
+import { DEFAULTS, type GivenSettings, resolveSettings } from '../../tools/bench/settings.js';
+import { VALUE_DATA } from '../../tools/bench/values.js';
+import { DISTRIBUTIONS } from '../../tools/bench/workloads.js';
+import { runHere, runYcsb } from '../../tools/bench/ycsb.js';
 
 const number = (text: string): Promise<number> => {
   const value = Number(text);

@@ -1,7 +1,7 @@
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { certDirFlag, daysFlag } from '../../cli/flags/cert-flags.js';
 import { certificateLines } from '../../cli/reports/certificate-text.js';
-import type { WrittenCertificate } from '../../config/certificates.js';
+import type { WrittenCertificate } from '../../cluster/config/certificates.js';
 
 export default class CertCreateCa extends InspectingCommand<typeof CertCreateCa> {
   static override summary = 'Create the certificate authority of a cluster.';
@@ -15,7 +15,7 @@ export default class CertCreateCa extends InspectingCommand<typeof CertCreateCa>
   static override flags = { dir: certDirFlag, days: daysFlag('NOKV_CA_DAYS', 3650) };
 
   override async run(): Promise<WrittenCertificate> {
-    const { writeCa } = await import('../../config/certificates.js');
+    const { writeCa } = await import('../../cluster/config/certificates.js');
     const written = await writeCa(this.flags);
     for (const line of certificateLines(written)) await this.text(line);
     return written;

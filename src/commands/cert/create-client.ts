@@ -2,7 +2,7 @@ import { string } from '@oclif/core/args';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { signingFlags } from '../../cli/flags/cert-flags.js';
 import { certificateLines } from '../../cli/reports/certificate-text.js';
-import type { WrittenCertificate } from '../../config/certificates.js';
+import type { WrittenCertificate } from '../../cluster/config/certificates.js';
 
 export default class CertCreateClient extends InspectingCommand<typeof CertCreateClient> {
   static override summary = 'Create the certificate of an application or an operator.';
@@ -17,7 +17,7 @@ export default class CertCreateClient extends InspectingCommand<typeof CertCreat
   static override flags = signingFlags;
 
   override async run(): Promise<WrittenCertificate> {
-    const { writeClientCertificate } = await import('../../config/certificates.js');
+    const { writeClientCertificate } = await import('../../cluster/config/certificates.js');
     const written = await writeClientCertificate(this.flags, this.args.user);
     for (const line of certificateLines(written)) await this.text(line);
     return written;

@@ -3,7 +3,7 @@ import { string } from '@oclif/core/flags';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { signingFlags } from '../../cli/flags/cert-flags.js';
 import { certificateLines } from '../../cli/reports/certificate-text.js';
-import type { WrittenCertificate } from '../../config/certificates.js';
+import type { WrittenCertificate } from '../../cluster/config/certificates.js';
 
 export default class CertCreateNode extends InspectingCommand<typeof CertCreateNode> {
   static override summary = 'Create the certificate of a store or PD member.';
@@ -31,7 +31,7 @@ export default class CertCreateNode extends InspectingCommand<typeof CertCreateN
   };
 
   override async run(): Promise<WrittenCertificate> {
-    const { writeNodeCertificate } = await import('../../config/certificates.js');
+    const { writeNodeCertificate } = await import('../../cluster/config/certificates.js');
     const written = await writeNodeCertificate(this.flags, this.args.hosts, this.flags.name);
     for (const line of certificateLines(written)) await this.text(line);
     return written;

@@ -22,7 +22,7 @@ export default class ClusterDown extends InspectingCommand<typeof ClusterDown> {
   };
 
   override async run(): Promise<{ deleted: string }> {
-    const { Playground } = await import('../../playground/playground.js');
+    const { Playground } = await import('../../tools/local-cluster/playground.js');
     const cluster = Playground.open(this.flags.home);
     if (!this.flags.yes) {
       throw new NokvError('NOKV_INVALID', `This deletes ${cluster.home} with all data`, {

@@ -1,7 +1,7 @@
 import { string } from '@oclif/core/args';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { clusterFlags } from '../../cli/flags/common-flags.js';
-import { type EncryptionRule, encryptionRuleOf } from '../../rpc/messages/key-rule.js';
+import { type EncryptionRule, encryptionRuleOf } from '../../cluster/rpc/messages/key-rule.js';
 
 const TEXTS: Readonly<Record<EncryptionRule, string>> = {
   unset: 'the cluster remembers no store with a key',
@@ -29,8 +29,8 @@ export default class ClusterEncryption extends InspectingCommand<typeof ClusterE
   static override flags = clusterFlags;
 
   override async run(): Promise<{ rule: EncryptionRule }> {
-    const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
-    const { CLUSTER_VERSION_OF_PROTOCOL_8 } = await import('../../rpc/messages/cluster-record.js');
+    const { ClusterAdmin } = await import('../../library/client/admin/cluster-admin.js');
+    const { CLUSTER_VERSION_OF_PROTOCOL_8 } = await import('../../cluster/rpc/messages/cluster-record.js');
     const admin = ClusterAdmin.fromFlags(this.flags);
     const { action } = this.args;
     const { record } = await (action === undefined

@@ -29,7 +29,7 @@ export default class ClusterHealth extends InspectingCommand<typeof ClusterHealt
   };
 
   override async run(): Promise<{ is_healthy: boolean; problem: string }> {
-    const { Playground } = await import('../../playground/playground.js');
+    const { Playground } = await import('../../tools/local-cluster/playground.js');
     const { home, cluster } = this.flags;
     const isRemote = cluster !== undefined && (this.isGiven('cluster') || !Playground.exists(home));
     let problem: string;
@@ -47,7 +47,7 @@ export default class ClusterHealth extends InspectingCommand<typeof ClusterHealt
   }
 
   async #checkRemote(cluster: string): Promise<string> {
-    const { ClusterSurveyor } = await import('../../diagnose/cluster-surveyor.js');
+    const { ClusterSurveyor } = await import('../../tools/diagnose/cluster-surveyor.js');
     const problem = await new ClusterSurveyor(this.flags).untilHealthy(this.flags.wait, surveyProblem);
     if (problem === '') return problem;
     const hint = `"nokv doctor --cluster ${shellWord(cluster)}${accessArguments(this.flags)}" explains each problem`;

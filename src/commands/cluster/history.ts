@@ -2,7 +2,7 @@ import { string } from '@oclif/core/args';
 import { formatDuration, parseDuration } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { clusterFlags } from '../../cli/flags/common-flags.js';
-import { historyMsOf } from '../../rpc/messages/history-window.js';
+import { historyMsOf } from '../../cluster/rpc/messages/history-window.js';
 
 export default class ClusterHistory extends InspectingCommand<typeof ClusterHistory> {
   static override summary = 'Show or change how long a cluster keeps old versions.';
@@ -24,7 +24,7 @@ export default class ClusterHistory extends InspectingCommand<typeof ClusterHist
   override async run(): Promise<{ history_ms: number }> {
     const { duration } = this.args;
     const wantedMs = duration === undefined ? undefined : Math.round(parseDuration(duration));
-    const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
+    const { ClusterAdmin } = await import('../../library/client/admin/cluster-admin.js');
     const admin = ClusterAdmin.fromFlags(this.flags);
     const { record } = await (wantedMs === undefined ? admin.settings() : admin.setHistory(wantedMs));
     const historyMs = historyMsOf(record);

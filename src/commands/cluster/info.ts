@@ -2,8 +2,8 @@ import { causeClause } from '../../base/text/one-statement.js';
 import { formatDuration } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { clusterFlags } from '../../cli/flags/common-flags.js';
-import { historyMsOf } from '../../rpc/messages/history-window.js';
-import { restoreText } from '../../rpc/messages/restore-state.js';
+import { historyMsOf } from '../../cluster/rpc/messages/history-window.js';
+import { restoreText } from '../../cluster/rpc/messages/restore-state.js';
 
 export default class ClusterInfo extends InspectingCommand<typeof ClusterInfo> {
   static override summary = 'Show the identity, version and settings of a cluster.';
@@ -17,8 +17,8 @@ export default class ClusterInfo extends InspectingCommand<typeof ClusterInfo> {
   static override flags = clusterFlags;
 
   override async run(): Promise<object> {
-    const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
-    const { identityText } = await import('../../rpc/messages/cluster-record.js');
+    const { ClusterAdmin } = await import('../../library/client/admin/cluster-admin.js');
+    const { identityText } = await import('../../cluster/rpc/messages/cluster-record.js');
     const settings = await ClusterAdmin.fromFlags(this.flags).settings();
     const { name, record, nodes, pdProblem } = settings;
     const identity = record.identity === 0 ? null : identityText(record.identity);

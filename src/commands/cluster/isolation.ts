@@ -20,7 +20,7 @@ export default class ClusterIsolation extends InspectingCommand<typeof ClusterIs
   static override flags = clusterFlags;
 
   override async run(): Promise<{ isolation: string }> {
-    const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
+    const { ClusterAdmin } = await import('../../library/client/admin/cluster-admin.js');
     const admin = ClusterAdmin.fromFlags(this.flags);
     const { level } = this.args;
     const { record } = await (level === 'serializable' || level === 'snapshot'

@@ -27,8 +27,8 @@ export default class ClusterLogs extends BaseCommand<typeof ClusterLogs> {
   };
 
   override async run(): Promise<void> {
-    const { Playground } = await import('../../playground/playground.js');
-    const { LogTail } = await import('../../playground/log-tail.js');
+    const { Playground } = await import('../../tools/local-cluster/playground.js');
+    const { LogTail } = await import('../../tools/local-cluster/log-tail.js');
     const cluster = Playground.open(this.flags.home);
     const { node } = this.args;
     const names = node === undefined ? cluster.nodes().map(({ name }) => name) : [node];

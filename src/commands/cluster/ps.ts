@@ -1,6 +1,6 @@
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { homeFlag } from '../../cli/flags/cluster-flags.js';
-import type { PlaygroundNode } from '../../playground/playground.js';
+import type { PlaygroundNode } from '../../tools/local-cluster/playground.js';
 
 export default class ClusterPs extends InspectingCommand<typeof ClusterPs> {
   static override summary = 'List the nodes of a local cluster.';
@@ -8,7 +8,7 @@ export default class ClusterPs extends InspectingCommand<typeof ClusterPs> {
   static override flags = { home: homeFlag };
 
   override async run(): Promise<{ home: string; nodes: readonly PlaygroundNode[] }> {
-    const { Playground } = await import('../../playground/playground.js');
+    const { Playground } = await import('../../tools/local-cluster/playground.js');
     const cluster = Playground.open(this.flags.home);
     const nodes = cluster.nodes();
     await this.table(

@@ -11,10 +11,10 @@ export default class ClusterStart extends InspectingCommand<typeof ClusterStart>
   static override flags = { home: homeFlag };
 
   override async run(): Promise<{ started: readonly string[] }> {
-    const { Playground } = await import('../../playground/playground.js');
+    const { Playground } = await import('../../tools/local-cluster/playground.js');
     const cluster = Playground.open(this.flags.home);
     const { node } = this.args;
-    const { exposureWarning } = await import('../../playground/open-file.js');
+    const { exposureWarning } = await import('../../tools/local-cluster/open-file.js');
     const warning = cluster.letsEverybodyIn ? undefined : await exposureWarning();
     if (warning !== undefined) this.caution(warning);
     const started = await cluster.start(node);

@@ -17,7 +17,7 @@ export default class ClusterStop extends InspectingCommand<typeof ClusterStop> {
   };
 
   override async run(): Promise<{ stopped: readonly string[] }> {
-    const { Playground } = await import('../../playground/playground.js');
+    const { Playground } = await import('../../tools/local-cluster/playground.js');
     const cluster = Playground.open(this.flags.home);
     const { node } = this.args;
     const names = node === undefined ? undefined : [node];

@@ -13,8 +13,8 @@ import {
 } from '../../cli/flags/cluster-flags.js';
 import { durationFlag } from '../../cli/flags/common-flags.js';
 import { toggle } from '../../cli/flags/flag-builders.js';
-import type { PlaygroundSpec } from '../../playground/local-topology.js';
-import type { PlaygroundNode } from '../../playground/playground.js';
+import type { PlaygroundSpec } from '../../tools/local-cluster/local-topology.js';
+import type { PlaygroundNode } from '../../tools/local-cluster/playground.js';
 
 interface Result {
   readonly home: string;
@@ -79,14 +79,14 @@ export default class ClusterUp extends BaseCommand<typeof ClusterUp> {
   override async run(): Promise<Result | undefined> {
     const { flags, signal } = this;
     const startMs = performance.now();
-    const { Playground } = await import('../../playground/playground.js');
-    const { watchNodes } = await import('../../playground/watch-nodes.js');
-    const { cacheOptionsOf } = await import('../../node/redis/cache-options.js');
+    const { Playground } = await import('../../tools/local-cluster/playground.js');
+    const { watchNodes } = await import('../../tools/local-cluster/watch-nodes.js');
+    const { cacheOptionsOf } = await import('../../server/redis/cache-options.js');
     if (process.env['NOKV_SECRET'] || process.env['NOKV_SECRET_FILE']) {
       this.note('NOKV_SECRET and NOKV_SECRET_FILE are ignored: a local cluster has no secret');
     }
     const pd = flags.pd === undefined ? undefined : Number(flags.pd);
-    const { readTopologySource } = await import('../../config/topology-file.js');
+    const { readTopologySource } = await import('../../cluster/config/topology-file.js');
     const wanted: PlaygroundSpec = {
       source: flags.config === undefined ? undefined : readTopologySource(flags.config),
       report: (level, text) => (level === 'warn' ? this.caution(text) : this.note(text)),
@@ -96,7 +96,7 @@ export default class ClusterUp extends BaseCommand<typeof ClusterUp> {
       allowEverybody: flags['let-everybody-in'],
       ...initialRegionsOf(flags),
     };
-    const { exposureWarning } = await import('../../playground/open-file.js');
+    const { exposureWarning } = await import('../../tools/local-cluster/open-file.js');
     const warning = flags['let-everybody-in'] ? undefined : await exposureWarning();
     if (warning !== undefined) this.caution(warning);
     const starting = Playground.up(flags.home, wanted, flags.wait, signal).then(async (raised) => {

@@ -13,7 +13,7 @@ export default class ClusterUpgrade extends InspectingCommand<typeof ClusterUpgr
   static override flags = clusterFlags;
 
   override async run(): Promise<{ version: number; changed: boolean }> {
-    const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
+    const { ClusterAdmin } = await import('../../library/client/admin/cluster-admin.js');
     const { before, after } = await ClusterAdmin.fromFlags(this.flags).raiseVersion();
     const { version } = after.record;
     const changed = version !== before.record.version;

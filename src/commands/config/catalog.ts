@@ -2,7 +2,7 @@ import { integer } from '@oclif/core/flags';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { configFlag, scopeFlag } from '../../cli/flags/cluster-flags.js';
 import { optionalWorkdirFlag } from '../../cli/flags/common-flags.js';
-import type { Report } from '../../config/topology-parse.js';
+import type { Report } from '../../cluster/config/topology-parse.js';
 
 type Initialized = ({ store_id: number } | { pd_member: number }) & {
   workdir: string;
@@ -44,8 +44,8 @@ export default class ConfigCatalog extends InspectingCommand<typeof ConfigCatalo
   }
 
   async #initMember(member: number): Promise<Initialized> {
-    const { readPdConfig } = await import('../../node/pd/pd-config.js');
-    const { bootstrapPd } = await import('../../node/pd/bootstrap-pd.js');
+    const { readPdConfig } = await import('../../server/pd/pd-config.js');
+    const { bootstrapPd } = await import('../../server/pd/bootstrap-pd.js');
     const place = readPdConfig(this.flags.config, member, this.flags.scope, this.flags.workdir, this.#report);
     await bootstrapPd(member, place);
     await this.text(`${place.workdir} belongs to PD member ${member}`);
@@ -53,8 +53,8 @@ export default class ConfigCatalog extends InspectingCommand<typeof ConfigCatalo
   }
 
   async #initStore(storeId: number): Promise<Initialized> {
-    const { readStoreConfig } = await import('../../node/store/store-config.js');
-    const { bootstrapStore } = await import('../../node/store/bootstrap-store.js');
+    const { readStoreConfig } = await import('../../server/store/store-config.js');
+    const { bootstrapStore } = await import('../../server/store/bootstrap-store.js');
     const { config, scope } = this.flags;
     const place = readStoreConfig(config, storeId, scope, this.flags.workdir, {
       report: this.#report,

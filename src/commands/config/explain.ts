@@ -28,9 +28,9 @@ export default class ConfigExplain extends InspectingCommand<typeof ConfigExplai
   };
 
   override async run(): Promise<{ settings: readonly Setting[] }> {
-    const { readTopology } = await import('../../config/topology-file.js');
-    const { regionsOf, resolvePd, resolveStore } = await import('../../config/topology.js');
-    const { withWorkdirOnHost } = await import('../../config/topology-workdir.js');
+    const { readTopology } = await import('../../cluster/config/topology-file.js');
+    const { regionsOf, resolvePd, resolveStore } = await import('../../cluster/config/topology.js');
+    const { withWorkdirOnHost } = await import('../../cluster/config/topology-workdir.js');
     const topology = readTopology(this.flags.config);
     const id = this.flags.store;
     const store = topology.stores.find((one) => one.store_id === id);

@@ -2,7 +2,7 @@ import { integer, option, string } from '@oclif/core/flags';
 import { shellWord } from '../../base/text/shell-word.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { initialRegionFlags, configFlag, initialRegionsOf, PD_COUNTS } from '../../cli/flags/cluster-flags.js';
-import type { Topology } from '../../config/topology.js';
+import type { Topology } from '../../cluster/config/topology.js';
 
 /** The offset of PD's ports from the port of the first store. */
 const PD_OFFSET = 100;
@@ -49,7 +49,7 @@ export default class ConfigInit extends InspectingCommand<typeof ConfigInit> {
   };
 
   override async run(): Promise<{ file: string; topology: Topology }> {
-    const { newTopology, writeTopology } = await import('../../config/topology-file.js');
+    const { newTopology, writeTopology } = await import('../../cluster/config/topology-file.js');
     const { config, nodes, host, port } = this.flags;
     const pdCount = this.#pdCount();
     const topology = newTopology({

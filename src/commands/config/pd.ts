@@ -26,9 +26,9 @@ export default class ConfigPd extends InspectingCommand<typeof ConfigPd> {
   };
 
   override async run(): Promise<{ value: string }> {
-    const { readTopology } = await import('../../config/topology-file.js');
-    const { resolvePd } = await import('../../config/topology.js');
-    const { withWorkdirOnHost } = await import('../../config/topology-workdir.js');
+    const { readTopology } = await import('../../cluster/config/topology-file.js');
+    const { resolvePd } = await import('../../cluster/config/topology.js');
+    const { withWorkdirOnHost } = await import('../../cluster/config/topology-workdir.js');
     const { scope, field, config, id } = this.flags;
     const all = resolvePd(readTopology(config), scope).map((one) => withWorkdirOnHost(one, scope));
     if (all.length === 0) {

@@ -1,7 +1,7 @@
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { configFlag } from '../../cli/flags/cluster-flags.js';
 import { regionBound } from '../../cli/format/region-bound.js';
-import type { TopologyRegion } from '../../config/topology.js';
+import type { TopologyRegion } from '../../cluster/config/topology.js';
 
 export default class ConfigRegions extends InspectingCommand<typeof ConfigRegions> {
   static override summary = 'List the initial regions of a topology file, in key order.';
@@ -12,8 +12,8 @@ export default class ConfigRegions extends InspectingCommand<typeof ConfigRegion
   static override flags = { config: configFlag };
 
   override async run(): Promise<{ regions: readonly TopologyRegion[] }> {
-    const { readTopology } = await import('../../config/topology-file.js');
-    const { regionsOf } = await import('../../config/topology.js');
+    const { readTopology } = await import('../../cluster/config/topology-file.js');
+    const { regionsOf } = await import('../../cluster/config/topology.js');
     const topology = readTopology(this.flags.config);
     await this.table(
       ['ID', 'START', 'END', 'STORES'],

@@ -1,6 +1,6 @@
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { configFlag } from '../../cli/flags/cluster-flags.js';
-import type { TopologyStore } from '../../config/topology.js';
+import type { TopologyStore } from '../../cluster/config/topology.js';
 
 export default class ConfigStores extends InspectingCommand<typeof ConfigStores> {
   static override summary = 'List the stores of a topology file.';
@@ -11,9 +11,9 @@ export default class ConfigStores extends InspectingCommand<typeof ConfigStores>
   static override flags = { config: configFlag };
 
   override async run(): Promise<{ stores: readonly TopologyStore[] }> {
-    const { readTopology } = await import('../../config/topology-file.js');
-    const { resolveStore } = await import('../../config/topology.js');
-    const { withWorkdirOnHost } = await import('../../config/topology-workdir.js');
+    const { readTopology } = await import('../../cluster/config/topology-file.js');
+    const { resolveStore } = await import('../../cluster/config/topology.js');
+    const { withWorkdirOnHost } = await import('../../cluster/config/topology-workdir.js');
     const topology = readTopology(this.flags.config);
     const rows = topology.stores.map((store) => [
       store.store_id,

@@ -1,7 +1,7 @@
 import { formatCountOf } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { configFlag } from '../../cli/flags/cluster-flags.js';
-import type { Report } from '../../config/topology-parse.js';
+import type { Report } from '../../cluster/config/topology-parse.js';
 
 export default class ConfigValidate extends InspectingCommand<typeof ConfigValidate> {
   static override summary = 'Validate a topology file.';
@@ -15,9 +15,9 @@ export default class ConfigValidate extends InspectingCommand<typeof ConfigValid
   static override flags = { config: configFlag };
 
   override async run(): Promise<{ file: string; stores: number; regions: number; pd: number }> {
-    const { readTopologySource } = await import('../../config/topology-file.js');
-    const { pdMembersOf, regionsOf } = await import('../../config/topology.js');
-    const { serveProblems } = await import('../../config/topology-warnings.js');
+    const { readTopologySource } = await import('../../cluster/config/topology-file.js');
+    const { pdMembersOf, regionsOf } = await import('../../cluster/config/topology.js');
+    const { serveProblems } = await import('../../cluster/config/topology-warnings.js');
     const source = readTopologySource(this.flags.config);
     const { topology } = source;
     let warnings = 0;

@@ -4,10 +4,10 @@ import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { definedCollectionFlag } from '../../cli/flags/app-flags.js';
 import { targetFlags } from '../../cli/flags/common-flags.js';
 import { right, type Row } from '../../cli/format/table.js';
-import type { IndexCheck } from '../../indexes/types.js';
-import { type CollectionPath, formatPath, prefixOfPath } from '../../transfer/app-data/collections.js';
-import { openCollections, type OpenedCollection } from '../../transfer/app-data/index-rows.js';
-import { openRowsToRead } from '../../transfer/rows/open-rows.js';
+import type { IndexCheck } from '../../library/indexes/types.js';
+import { type CollectionPath, formatPath, prefixOfPath } from '../../tools/decoded-rows/collections.js';
+import { openCollections, type OpenedCollection } from '../../tools/decoded-rows/index-rows.js';
+import { openRowsToRead } from '../../tools/row-store/open-rows.js';
 
 /** The findings in one collection, as --json prints them. */
 interface CheckedCollection {

@@ -7,9 +7,9 @@ import { definedCollectionFlag } from '../../cli/flags/app-flags.js';
 import { optionsFlag, targetFlags } from '../../cli/flags/common-flags.js';
 import { toggle } from '../../cli/flags/flag-builders.js';
 import { confirm } from '../../cli/io/confirm.js';
-import { type CollectionPath, formatPath } from '../../transfer/app-data/collections.js';
-import { openCollection } from '../../transfer/app-data/index-rows.js';
-import { openRowsToRead, openRowsToWrite } from '../../transfer/rows/open-rows.js';
+import { type CollectionPath, formatPath } from '../../tools/decoded-rows/collections.js';
+import { openCollection } from '../../tools/decoded-rows/index-rows.js';
+import { openRowsToRead, openRowsToWrite } from '../../tools/row-store/open-rows.js';
 
 export default class IndexDrop extends BaseCommand<typeof IndexDrop> {
   static override summary = 'Remove an index of a defined collection.';

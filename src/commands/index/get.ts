@@ -7,13 +7,13 @@ import { targetFlags } from '../../cli/flags/common-flags.js';
 import { filterFlags } from '../../cli/flags/filter-flags.js';
 import { listingFlags, rangeFlags } from '../../cli/flags/range-flags.js';
 import { parseBound, parseText } from '../../cli/format/key-format.js';
-import { withDefinition } from '../../transfer/app-data/definitions.js';
-import { type IndexQuery, openCollection, queryIndex } from '../../transfer/app-data/index-rows.js';
-import { openRowCodec } from '../../transfer/app-data/open-view.js';
-import { searchStored } from '../../transfer/app-data/row-search.js';
-import { rowFilter } from '../../transfer/filter/row-filter.js';
-import { encodeListedRow } from '../../transfer/lines/row-line.js';
-import { openRowsToRead } from '../../transfer/rows/open-rows.js';
+import { withDefinition } from '../../tools/decoded-rows/definitions.js';
+import { type IndexQuery, openCollection, queryIndex } from '../../tools/decoded-rows/index-rows.js';
+import { openRowCodec } from '../../tools/decoded-rows/open-view.js';
+import { rowFilter } from '../../tools/filter/row-filter.js';
+import { searchStored } from '../../tools/filter/row-search.js';
+import { encodeListedRow } from '../../tools/json-lines/row-line.js';
+import { openRowsToRead } from '../../tools/row-store/open-rows.js';
 
 export default class IndexGet extends ListingCommand<typeof IndexGet> {
   static override summary = 'Look up rows by an index, or list a range of it.';

@@ -4,9 +4,9 @@ import { definedCollectionFlag } from '../../cli/flags/app-flags.js';
 import { targetFlags } from '../../cli/flags/common-flags.js';
 import { right } from '../../cli/format/table.js';
 import { fieldsText, type ListedIndex, listedIndex } from '../../cli/reports/index-text.js';
-import { type CollectionPath, formatPath } from '../../transfer/app-data/collections.js';
-import { openCollections } from '../../transfer/app-data/index-rows.js';
-import { openRowsToRead } from '../../transfer/rows/open-rows.js';
+import { type CollectionPath, formatPath } from '../../tools/decoded-rows/collections.js';
+import { openCollections } from '../../tools/decoded-rows/index-rows.js';
+import { openRowsToRead } from '../../tools/row-store/open-rows.js';
 
 /** A defined collection, as --json prints it. */
 interface ListedCollection {

@@ -5,10 +5,10 @@ import { formatCountOf } from '../../base/text/units.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
 import { definedCollectionFlag } from '../../cli/flags/app-flags.js';
 import { optionsFlag, targetFlags } from '../../cli/flags/common-flags.js';
-import type { DefinedRows } from '../../indexes/defined-rows.js';
-import type { CollectionPath } from '../../transfer/app-data/collections.js';
-import { openCollection } from '../../transfer/app-data/index-rows.js';
-import { openRowsToWrite } from '../../transfer/rows/open-rows.js';
+import type { DefinedRows } from '../../library/indexes/defined-rows.js';
+import type { CollectionPath } from '../../tools/decoded-rows/collections.js';
+import { openCollection } from '../../tools/decoded-rows/index-rows.js';
+import { openRowsToWrite } from '../../tools/row-store/open-rows.js';
 
 /** A rebuilt index, as --json prints it. */
 interface RebuiltIndex {

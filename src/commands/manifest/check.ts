@@ -2,7 +2,7 @@ import { formatBytes, formatCountOf } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { workdirFlag } from '../../cli/flags/common-flags.js';
 import { verdictOf } from '../../cli/reports/findings-text.js';
-import { checkManifest } from '../../diagnose/inspect/workdir.js';
+import { checkManifest } from '../../tools/diagnose/inspect/workdir.js';
 
 export default class ManifestCheck extends InspectingCommand<typeof ManifestCheck> {
   static override summary = 'Check the manifest and the files that it references.';

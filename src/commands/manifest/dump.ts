@@ -4,7 +4,7 @@ import { formatBytes } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { keyFormatFlag, workdirFlag } from '../../cli/flags/common-flags.js';
 import { formatRange } from '../../cli/format/key-format.js';
-import { dumpManifest } from '../../diagnose/inspect/workdir.js';
+import { dumpManifest } from '../../tools/diagnose/inspect/workdir.js';
 
 type Dump = ReturnType<typeof dumpManifest>;
 type Edit = Dump['edits'][number];

@@ -2,8 +2,8 @@ import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { workdirFlag } from '../../cli/flags/common-flags.js';
 import { lacksManifest } from '../../cli/reports/findings-text.js';
 import { manifestSections } from '../../cli/reports/manifest-text.js';
-import { readManifestAndLevels } from '../../diagnose/inspect/level-spans.js';
 import { manifestName, valueLogName, walName } from '../../engine/files/file-names.js';
+import { readManifestAndLevels } from '../../tools/diagnose/inspect/level-spans.js';
 
 type Report = ReturnType<typeof readManifestAndLevels>['report'];
 

@@ -2,7 +2,7 @@ import { string } from '@oclif/core/flags';
 import { continuation, type CopyDisplay, CopyingCommand } from '../../cli/command/copying-command.js';
 import { copyWaitFlag } from '../../cli/flags/common-flags.js';
 import { replicaChangeFlags } from '../../cli/flags/migrate-flags.js';
-import type { ExpandedTarget, TargetOutcome } from '../../migrate/replicas.js';
+import type { ExpandedTarget, TargetOutcome } from '../../tools/migrate/replicas.js';
 
 export default class MigrateExpand extends CopyingCommand<typeof MigrateExpand> {
   static override summary = 'Add replicas of a migrated database on other stores.';
@@ -32,7 +32,7 @@ export default class MigrateExpand extends CopyingCommand<typeof MigrateExpand> 
     region_id: number;
     results: readonly ExpandedTarget[];
   }> {
-    const { expandTo, parseTarget } = await import('../../migrate/replicas.js');
+    const { expandTo, parseTarget } = await import('../../tools/migrate/replicas.js');
     const { flags, signal } = this;
     const { cluster, region, wait: waitMs } = flags;
     await this.text(`Cluster  ${cluster}, region ${region}`);

@@ -59,8 +59,8 @@ export default class MigrateInit extends BaseCommand<typeof MigrateInit> {
   };
 
   override async run(): Promise<Result> {
-    const { beginMigration } = await import('../../migrate/begin.js');
-    const { nextSteps } = await import('../../migrate/next-steps.js');
+    const { beginMigration } = await import('../../tools/migrate/begin.js');
+    const { nextSteps } = await import('../../tools/migrate/next-steps.js');
     const { flags } = this;
     const begun = await beginMigration({
       workdir: flags.workdir,

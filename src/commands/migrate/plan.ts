@@ -3,7 +3,7 @@ import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { workdirFlag } from '../../cli/flags/common-flags.js';
 import { toggle } from '../../cli/flags/flag-builders.js';
 import type { Finding } from '../../engine/inspect/findings.js';
-import type { Plan } from '../../migrate/plan.js';
+import type { Plan } from '../../tools/migrate/plan.js';
 
 export default class MigratePlan extends InspectingCommand<typeof MigratePlan> {
   static override summary = 'Check whether a database can be migrated to a cluster.';
@@ -45,7 +45,7 @@ export default class MigratePlan extends InspectingCommand<typeof MigratePlan> {
   }
 
   async #plan(findings?: readonly Finding[]): Promise<Plan> {
-    const { planWorkdir } = await import('../../migrate/status.js');
+    const { planWorkdir } = await import('../../tools/migrate/status.js');
     const { workdir, full } = this.flags;
     // With --full, the second plan searches all tables.
     const options = { signal: this.signal, skipsValues: full && findings === undefined };
@@ -55,7 +55,7 @@ export default class MigratePlan extends InspectingCommand<typeof MigratePlan> {
   }
 
   async #check(): Promise<readonly Finding[]> {
-    const { checkWorkdir } = await import('../../diagnose/inspect/workdir.js');
+    const { checkWorkdir } = await import('../../tools/diagnose/inspect/workdir.js');
     const { findings } = await this.withProgress({ label: 'Checking' }, (onProgress) =>
       checkWorkdir(this.flags.workdir, { signal: this.signal, onProgress }),
     );

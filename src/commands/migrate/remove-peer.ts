@@ -14,7 +14,7 @@ export default class MigrateRemovePeer extends InspectingCommand<typeof MigrateR
   static override flags = { ...replicaChangeFlags, ...replicaFlags };
 
   override async run(): Promise<object> {
-    const { removeReplica } = await import('../../migrate/replicas.js');
+    const { removeReplica } = await import('../../tools/migrate/replicas.js');
     const { flags } = this;
     const { cluster, region, store, peer, wait: waitMs } = flags;
     const removed = await removeReplica({ ...flags, waitMs }, { store, peer });

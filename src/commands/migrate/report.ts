@@ -1,7 +1,7 @@
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { workdirFlag } from '../../cli/flags/common-flags.js';
 import { statusFlags } from '../../cli/flags/migrate-flags.js';
-import type { MigrationReport } from '../../migrate/status.js';
+import type { MigrationReport } from '../../tools/migrate/status.js';
 
 export default class MigrateReport extends InspectingCommand<typeof MigrateReport> {
   static override summary = 'Show the migration state and all remaining steps.';
@@ -15,8 +15,8 @@ export default class MigrateReport extends InspectingCommand<typeof MigrateRepor
   static override flags = { workdir: workdirFlag, ...statusFlags };
 
   override async run(): Promise<MigrationReport> {
-    const { reportOf } = await import('../../migrate/status.js');
-    const { credentialsOf } = await import('../../client/connect-to.js');
+    const { reportOf } = await import('../../tools/migrate/status.js');
+    const { credentialsOf } = await import('../../library/client/connect-to.js');
     const { workdir, cluster: address, region, wait: timeoutMs } = this.flags;
     const credentials = credentialsOf(this.flags);
     const report = await reportOf(workdir, { address, region, timeoutMs, credentials });

@@ -21,7 +21,7 @@ export default class MigrateRollback extends BaseCommand<typeof MigrateRollback>
   };
 
   override async run(): Promise<{ workdir: string; mode: string; changed: boolean }> {
-    const { rollBackMigration } = await import('../../migrate/begin.js');
+    const { rollBackMigration } = await import('../../tools/migrate/begin.js');
     const { workdir } = this.flags;
     const report = (offsetMs: number): void => this.note(`rows with a TTL expire ${formatDuration(offsetMs)} too late`);
     const changed = await rollBackMigration(workdir, this.flags['accept-late-expiry'] ? report : undefined);

@@ -8,7 +8,7 @@ import { homeFlag, PD_COUNTS } from '../../cli/flags/cluster-flags.js';
 import { copyWaitFlag, workdirFlag } from '../../cli/flags/common-flags.js';
 import { inGroup, toggle } from '../../cli/flags/flag-builders.js';
 import { credentialFlags, recoverFlag } from '../../cli/flags/migrate-flags.js';
-import type { Migrated, RunOptions } from '../../migrate/run.js';
+import type { Migrated, RunOptions } from '../../tools/migrate/run.js';
 
 export default class MigrateRun extends CopyingCommand<typeof MigrateRun> {
   static override summary = 'Run all steps of a migration to a replicated cluster.';
@@ -86,7 +86,7 @@ export default class MigrateRun extends CopyingCommand<typeof MigrateRun> {
   override async run(): Promise<Migrated | object | undefined> {
     const { flags, signal } = this;
     const { bin } = this.config;
-    const { runHere, runOnto, dryRun } = await import('../../migrate/run.js');
+    const { runHere, runOnto, dryRun } = await import('../../tools/migrate/run.js');
     const options: RunOptions = {
       ...flags,
       recovers: flags.recover,
@@ -99,7 +99,7 @@ export default class MigrateRun extends CopyingCommand<typeof MigrateRun> {
     const nodes = listOf(flags.nodes) ?? [];
     if (nodes.length === 0) refuseSecret(flags);
     const isPrivate = nodes.length === 0 && !flags['let-everybody-in'];
-    const { exposureWarning } = await import('../../playground/open-file.js');
+    const { exposureWarning } = await import('../../tools/local-cluster/open-file.js');
     const warning = isPrivate ? await exposureWarning() : undefined;
     if (warning !== undefined) this.caution(warning);
     if (flags['dry-run']) {

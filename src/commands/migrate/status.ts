@@ -1,7 +1,7 @@
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { workdirFlag } from '../../cli/flags/common-flags.js';
 import { statusFlags } from '../../cli/flags/migrate-flags.js';
-import type { MigrationStatus } from '../../migrate/status.js';
+import type { MigrationStatus } from '../../tools/migrate/status.js';
 
 export default class MigrateStatus extends InspectingCommand<typeof MigrateStatus> {
   static override summary = 'Show the migration state of a workdir.';
@@ -15,8 +15,8 @@ export default class MigrateStatus extends InspectingCommand<typeof MigrateStatu
   static override flags = { workdir: workdirFlag, ...statusFlags };
 
   override async run(): Promise<MigrationStatus> {
-    const { statusOf } = await import('../../migrate/status.js');
-    const { credentialsOf } = await import('../../client/connect-to.js');
+    const { statusOf } = await import('../../tools/migrate/status.js');
+    const { credentialsOf } = await import('../../library/client/connect-to.js');
     const { workdir, cluster: address, region, wait: timeoutMs } = this.flags;
     const credentials = credentialsOf(this.flags);
     const status = await statusOf(workdir, { address, region, timeoutMs, credentials });

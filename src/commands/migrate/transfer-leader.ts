@@ -11,7 +11,7 @@ export default class MigrateTransferLeader extends InspectingCommand<typeof Migr
   static override flags = { ...replicaChangeFlags, ...replicaFlags };
 
   override async run(): Promise<object> {
-    const { transferLeadership } = await import('../../migrate/replicas.js');
+    const { transferLeadership } = await import('../../tools/migrate/replicas.js');
     const { flags } = this;
     const { cluster, region, store, peer, wait: waitMs } = flags;
     const { from, to } = await transferLeadership({ ...flags, waitMs }, { store, peer });

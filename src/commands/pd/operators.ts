@@ -1,7 +1,7 @@
 import { formatDuration } from '../../base/text/units.js';
 import { CopyingCommand } from '../../cli/command/copying-command.js';
 import { clusterFlags } from '../../cli/flags/common-flags.js';
-import type { ReportedOperator } from '../../rpc/messages/pd.js';
+import type { ReportedOperator } from '../../cluster/rpc/messages/pd.js';
 
 export default class PdOperators extends CopyingCommand<typeof PdOperators> {
   static override summary = 'List the operators that PD runs, and their reasons.';
@@ -16,8 +16,8 @@ export default class PdOperators extends CopyingCommand<typeof PdOperators> {
   static override flags = clusterFlags;
 
   override async run(): Promise<Record<'operators' | 'snapshots', readonly object[]>> {
-    const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
-    const { copyOf, snapshotJson } = await import('../../diagnose/snapshot-report.js');
+    const { ClusterAdmin } = await import('../../library/client/admin/cluster-admin.js');
+    const { copyOf, snapshotJson } = await import('../../tools/diagnose/snapshot-report.js');
     const { operators, snapshots = [] } = await ClusterAdmin.fromFlags(this.flags).stores();
     if (operators.length === 0) {
       await this.text('nothing to do');

@@ -1,7 +1,7 @@
 import { integer } from '@oclif/core/flags';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { workdirFlag } from '../../cli/flags/common-flags.js';
-import type { DumpedPart } from '../../diagnose/inspect/raft-dump.js';
+import type { DumpedPart } from '../../tools/diagnose/inspect/raft-dump.js';
 
 export default class RaftDump extends InspectingCommand<typeof RaftDump> {
   static override summary = 'Print every record of the Raft log of a node.';
@@ -22,7 +22,7 @@ export default class RaftDump extends InspectingCommand<typeof RaftDump> {
   };
 
   override async run(): Promise<void> {
-    const { dumpRaftLog } = await import('../../diagnose/inspect/raft-dump.js');
+    const { dumpRaftLog } = await import('../../tools/diagnose/inspect/raft-dump.js');
     const { workdir, limit } = this.flags;
     const all = await dumpRaftLog(workdir);
     if (all.length === 0 && !this.jsonEnabled()) {

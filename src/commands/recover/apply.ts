@@ -5,7 +5,7 @@ import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { clusterFlags, durationFlag } from '../../cli/flags/common-flags.js';
 import { toggle } from '../../cli/flags/flag-builders.js';
 import { markReporter } from '../../cli/reports/marked-indexes.js';
-import type { RecoveryReport } from '../../client/admin/recover/apply.js';
+import type { RecoveryReport } from '../../library/client/admin/recover/apply.js';
 
 const REGION_COLUMNS = ['START', 'END', 'REGION', 'REBUILT FROM'];
 const TRANSACTION_COLUMNS = ['TRANSACTION', 'PRIMARY KEY', 'OUTCOME'];
@@ -44,8 +44,8 @@ export default class RecoverApply extends InspectingCommand<typeof RecoverApply>
   };
 
   override async run(): Promise<object> {
-    const { readPlanFile } = await import('../../client/admin/recover/recover-at.js');
-    const { recoverAndMarkAt } = await import('../../transfer/defined/mark-recovered.js');
+    const { readPlanFile } = await import('../../library/client/admin/recover/recover-at.js');
+    const { recoverAndMarkAt } = await import('../../tools/repair/mark-recovered.js');
     const { flags, args, signal } = this;
     const plan = readPlanFile(args.file);
     if (!flags.yes) {

@@ -7,7 +7,7 @@ import { formatCountOf } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { clusterFlags } from '../../cli/flags/common-flags.js';
 import { toggle } from '../../cli/flags/flag-builders.js';
-import type { PlannedRange, RecoveryPlan } from '../../client/admin/recover/plan.js';
+import type { PlannedRange, RecoveryPlan } from '../../library/client/admin/recover/plan.js';
 
 const storeIdsFlag = custom<readonly number[]>({
   helpValue: 'IDS',
@@ -48,7 +48,7 @@ export default class RecoverPlan extends InspectingCommand<typeof RecoverPlan> {
   };
 
   override async run(): Promise<object> {
-    const { writePlanFile } = await import('../../client/admin/recover/recover-at.js');
+    const { writePlanFile } = await import('../../library/client/admin/recover/recover-at.js');
     const { flags, signal } = this;
     const options = { signal, allowUnknownStores: flags['allow-unknown-stores'] };
     const plan = await this.keepAlive(writePlanFile(flags, flags['lost-stores'], parse(resolve(flags.out)), options));

@@ -6,7 +6,7 @@ export default class RedisCompat extends InspectingCommand<typeof RedisCompat> {
   static override examples = ['<%= config.bin %> redis compat', '<%= config.bin %> redis compat --json'];
 
   override async run(): Promise<object> {
-    const { redisCompatibility } = await import('../../node/redis/redis-node.js');
+    const { redisCompatibility } = await import('../../server/redis/redis-node.js');
     const commands = redisCompatibility();
     const count = (support: string): number => commands.filter((command) => command.support === support).length;
     await this.table(

@@ -11,23 +11,23 @@ import { amongFilesFlag, optionsFlag, targetFlags } from '../../cli/flags/common
 import { inGroup, toggle } from '../../cli/flags/flag-builders.js';
 import { openSource } from '../../cli/io/source.js';
 import { StoredSource } from '../../cli/io/stored-source.js';
-import type { RedisStore } from '../../node/redis/redis-store.js';
-import type { AofFiles } from '../../transfer/redis-import/aof-files.js';
+import type { RedisStore } from '../../server/redis/redis-store.js';
+import type { AofFiles } from '../../tools/redis-import/aof-files.js';
 import {
   type Survey,
   type SurveyOptions,
   surveyForTarget,
   surveyRdb,
   writeRdb,
-} from '../../transfer/redis-import/import-rdb.js';
+} from '../../tools/redis-import/import-rdb.js';
 import {
   aofFilesOf,
   downloadFrom,
   isAofBaseFile,
   openTarget,
   replayFiles,
-} from '../../transfer/redis-import/open-import.js';
-import { parseRedisUrl, type RedisUrl } from '../../transfer/redis-import/redis-url.js';
+} from '../../tools/redis-import/open-import.js';
+import { parseRedisUrl, type RedisUrl } from '../../tools/redis-import/redis-url.js';
 
 /** The maximum number of skipped items to report. The rest are counted. */
 const NAMED_MAX = 10;

@@ -23,7 +23,7 @@ export default class RegionsAddPeer extends CopyingCommand<typeof RegionsAddPeer
   };
 
   override async run(): Promise<object> {
-    const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
+    const { ClusterAdmin } = await import('../../library/client/admin/cluster-admin.js');
     const { flags, signal } = this;
     const changed = await this.whileAdding(flags, (onProgress) =>
       ClusterAdmin.fromFlags(flags).addPeer({ ...flags, signal, onProgress }),

@@ -17,7 +17,7 @@ export default class RegionsDropHistory extends InspectingCommand<typeof Regions
   };
 
   override async run(): Promise<{ region: number; changed: boolean }> {
-    const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
+    const { ClusterAdmin } = await import('../../library/client/admin/cluster-admin.js');
     const { region } = this.flags;
     const changed = await ClusterAdmin.fromFlags(this.flags).dropHistory(region);
     await this.text(`region ${region} keeps no old versions${changed ? ' any more' : ''}`);

@@ -2,7 +2,7 @@ import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { clusterFlags } from '../../cli/flags/common-flags.js';
 import { idArgument } from '../../cli/flags/id-argument.js';
 import { fold, LINE_WIDTH } from '../../cli/format/fold.js';
-import type { Explanation } from '../../diagnose/explain-region.js';
+import type { Explanation } from '../../tools/diagnose/explain-region.js';
 
 /** The width of the label column. */
 const LABEL_WIDTH = 10;
@@ -25,7 +25,7 @@ export default class RegionsExplain extends InspectingCommand<typeof RegionsExpl
   static override flags = clusterFlags;
 
   override async run(): Promise<Explanation> {
-    const { explainLiveRegion } = await import('../../diagnose/explain-live-region.js');
+    const { explainLiveRegion } = await import('../../tools/diagnose/explain-live-region.js');
     const explained = await explainLiveRegion(this.flags, this.args.region);
     const { region, summary, findings } = explained;
     await this.#lines(`region ${region}`, summary);

@@ -28,7 +28,7 @@ export default class RegionsMerge extends InspectingCommand<typeof RegionsMerge>
   };
 
   override async run(): Promise<{ region: number; into: number }> {
-    const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
+    const { ClusterAdmin } = await import('../../library/client/admin/cluster-admin.js');
     const merged = await ClusterAdmin.fromFlags(this.flags).merge(this.args.region, this.flags.into);
     await this.text(`region ${merged.region} is part of region ${merged.into}`);
     return { region: merged.region, into: merged.into };

@@ -13,7 +13,7 @@ export default class RegionsRemovePeer extends InspectingCommand<typeof RegionsR
   static override flags = confChangeFlags;
 
   override async run(): Promise<object> {
-    const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
+    const { ClusterAdmin } = await import('../../library/client/admin/cluster-admin.js');
     const changed = await ClusterAdmin.fromFlags(this.flags).removePeer(this.flags);
     await this.text(`members of region ${changed.region}: stores ${changed.voters.join(', ')}`);
     return changed;

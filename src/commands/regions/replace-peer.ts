@@ -29,7 +29,7 @@ export default class RegionsReplacePeer extends CopyingCommand<typeof RegionsRep
   };
 
   override async run(): Promise<object> {
-    const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
+    const { ClusterAdmin } = await import('../../library/client/admin/cluster-admin.js');
     const { store: replaces, 'new-store': store } = this.flags;
     const change = { ...this.flags, store, replaces, signal: this.signal };
     const changed = await this.whileAdding(change, (onProgress) =>

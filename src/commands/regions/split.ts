@@ -18,7 +18,7 @@ export default class RegionsSplit extends InspectingCommand<typeof RegionsSplit>
   static override flags = { 'key-format': keyFormatFlag(), ...clusterFlags };
 
   override async run(): Promise<{ region: number; new_region: number }> {
-    const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
+    const { ClusterAdmin } = await import('../../library/client/admin/cluster-admin.js');
     const key = parseKey(this.args.key, this.flags['key-format']);
     const { region, newRegion } = await ClusterAdmin.fromFlags(this.flags).split(key);
     await this.text(`split region ${region}; the new region ${newRegion} begins at ${this.args.key}`);

@@ -22,7 +22,7 @@ export default class RegionsTransferLeader extends InspectingCommand<typeof Regi
   };
 
   override async run(): Promise<{ region: number; from: number; to: number }> {
-    const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
+    const { ClusterAdmin } = await import('../../library/client/admin/cluster-admin.js');
     const { store: to, region } = this.flags;
     const from = await ClusterAdmin.fromFlags(this.flags).transferLeader(region, to);
     const said = from === to ? `store ${to} leads already` : `store ${to} leads, not ${from} any more`;

@@ -8,14 +8,14 @@ import { clusterFlags } from '../../cli/flags/common-flags.js';
 import { digestTimeFlag } from '../../cli/flags/time-flag.js';
 import { formatKey } from '../../cli/format/key-format.js';
 import { right } from '../../cli/format/table.js';
-import type { ClusterDigest, NodeDigest } from '../../client/admin/digest-regions.js';
-import type { ClusterFlags } from '../../client/connect-to.js';
 import { openDb } from '../../engine/db.js';
 import { FAMILIES, type FamilyTotals, sumOfFamilies } from '../../engine/digest/family-totals.js';
 import { digestText } from '../../engine/digest/row-digest.js';
 import { familyName } from '../../engine/key.js';
 import { createNodeEnv } from '../../index.js';
-import { digestDatabase } from '../../migrate/digest-database.js';
+import type { ClusterDigest, NodeDigest } from '../../library/client/admin/digest-regions.js';
+import type { ClusterFlags } from '../../library/client/connect-to.js';
+import { digestDatabase } from '../../tools/migrate/digest-database.js';
 
 /**
  * The base of `regions verify` and `migrate verify`. Both print a digest of all live rows, and the former compares
@@ -45,7 +45,7 @@ export abstract class DigestCommand<T extends typeof Command> extends Inspecting
 
   /** Prints the digest of a cluster, and compares its replicas. Returns the result for --json. */
   protected async digestCluster(flags: ClusterFlags, asOf: number | undefined): Promise<object> {
-    const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
+    const { ClusterAdmin } = await import('../../library/client/admin/cluster-admin.js');
     const found = await this.withProgress({ label: 'Reading' }, (onProgress) =>
       ClusterAdmin.fromFlags(flags).digest({ asOf, signal: this.signal, onProgress }),
     );

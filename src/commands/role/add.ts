@@ -13,8 +13,8 @@ export default class RoleAdd extends CatalogCommand<typeof RoleAdd> {
   static override flags = targetFlags;
 
   override async run(): Promise<Changed> {
-    const { usersAt } = await import('../../node/access/users-at.js');
-    const { addRole } = await import('../../auth/catalog-edits.js');
+    const { usersAt } = await import('../../server/access/users-at.js');
+    const { addRole } = await import('../../base/auth/catalog-edits.js');
     const { role } = this.args;
     const change = await usersAt(this.flags).changeCatalog((catalog) => addRole(catalog, role));
     return this.showChange(change, `role ${role} is added`);

@@ -8,7 +8,7 @@ import {
   roleArgument,
 } from '../../cli/command/catalog-command.js';
 import { targetFlags } from '../../cli/flags/common-flags.js';
-import { grantedKeysOf } from '../../transfer/app-data/collection-grants.js';
+import { grantedKeysOf } from '../../tools/decoded-rows/collection-grants.js';
 
 export default class RoleGrant extends CatalogCommand<typeof RoleGrant> {
   static override summary = 'Give a role access to a collection, or to the keys with a prefix.';
@@ -32,8 +32,8 @@ export default class RoleGrant extends CatalogCommand<typeof RoleGrant> {
   };
 
   override async run(): Promise<Changed> {
-    const { usersAt } = await import('../../node/access/users-at.js');
-    const { grantPrefix } = await import('../../auth/catalog-edits.js');
+    const { usersAt } = await import('../../server/access/users-at.js');
+    const { grantPrefix } = await import('../../base/auth/catalog-edits.js');
     const [{ role }, { access }] = [this.args, this.flags];
     const { prefix, more, text } = grantedKeysOf(namedKeysOf(this.args.prefix, this.flags));
     const grant = { prefix, isWritable: access === 'read-write' };

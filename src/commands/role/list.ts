@@ -1,7 +1,7 @@
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { targetFlags, keyFormatFlag } from '../../cli/flags/common-flags.js';
 import { formatKey } from '../../cli/format/key-format.js';
-import { type NamedGrant, namedGrants } from '../../transfer/app-data/collection-grants.js';
+import { type NamedGrant, namedGrants } from '../../tools/decoded-rows/collection-grants.js';
 
 export default class RoleList extends InspectingCommand<typeof RoleList> {
   static override summary = 'List the roles of a cluster or a workdir, and their grants.';
@@ -13,7 +13,7 @@ export default class RoleList extends InspectingCommand<typeof RoleList> {
   static override flags = { 'key-format': keyFormatFlag(), ...targetFlags };
 
   override async run(): Promise<{ revision: number; roles: readonly object[] }> {
-    const { usersAt } = await import('../../node/access/users-at.js');
+    const { usersAt } = await import('../../server/access/users-at.js');
     const catalog = await usersAt(this.flags).catalog();
     const isText = !this.jsonEnabled();
     const format = this.flags['key-format'];

@@ -12,8 +12,8 @@ export default class RoleRemove extends CatalogCommand<typeof RoleRemove> {
   static override flags = targetFlags;
 
   override async run(): Promise<Changed> {
-    const { usersAt } = await import('../../node/access/users-at.js');
-    const { removeRole } = await import('../../auth/catalog-edits.js');
+    const { usersAt } = await import('../../server/access/users-at.js');
+    const { removeRole } = await import('../../base/auth/catalog-edits.js');
     const { role } = this.args;
     const change = await usersAt(this.flags).changeCatalog((catalog) => removeRole(catalog, role));
     return this.showChange(change, `role ${role} is removed`);

@@ -7,7 +7,7 @@ import {
   roleArgument,
 } from '../../cli/command/catalog-command.js';
 import { targetFlags } from '../../cli/flags/common-flags.js';
-import { grantedKeysOf } from '../../transfer/app-data/collection-grants.js';
+import { grantedKeysOf } from '../../tools/decoded-rows/collection-grants.js';
 
 export default class RoleRevoke extends CatalogCommand<typeof RoleRevoke> {
   static override summary = 'Remove the grant of a collection or a prefix from a role.';
@@ -23,8 +23,8 @@ export default class RoleRevoke extends CatalogCommand<typeof RoleRevoke> {
   static override flags = { ...prefixFlags, ...targetFlags };
 
   override async run(): Promise<Changed> {
-    const { usersAt } = await import('../../node/access/users-at.js');
-    const { revokePrefix } = await import('../../auth/catalog-edits.js');
+    const { usersAt } = await import('../../server/access/users-at.js');
+    const { revokePrefix } = await import('../../base/auth/catalog-edits.js');
     const { role } = this.args;
     const { prefix, more, text } = grantedKeysOf(namedKeysOf(this.args.prefix, this.flags));
     const change = await usersAt(this.flags).changeCatalog((catalog) => revokePrefix(catalog, role, prefix, ...more));

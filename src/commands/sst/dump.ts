@@ -6,7 +6,7 @@ import { toggle } from '../../cli/flags/flag-builders.js';
 import { checkJsonBytes } from '../../cli/format/json-limit.js';
 import { parseBound, parseKey } from '../../cli/format/key-format.js';
 import { entryPieces, jsonBytesOf } from '../../cli/reports/dumped-entry.js';
-import { dumpTable } from '../../diagnose/inspect/workdir.js';
+import { dumpTable } from '../../tools/diagnose/inspect/workdir.js';
 
 const JSON_HINT = 'Omit --json, or give --keys-only';
 

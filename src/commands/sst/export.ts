@@ -9,7 +9,7 @@ import { rangeOfFlags, rangeFlags } from '../../cli/flags/range-flags.js';
 import { tableLines } from '../../cli/format/table.js';
 import { BUILT_COLUMNS, builtRow, reportedBuild, type ReportedBuild } from '../../cli/reports/built-tables.js';
 import { type BuiltTable, open } from '../../index.js';
-import { refuseInvertedRange } from '../../transfer/app-data/inverted-range.js';
+import { refuseInvertedRange } from '../../tools/decoded-rows/inverted-range.js';
 
 /** The result, as --json prints it. */
 interface ExportSummary {
@@ -78,7 +78,7 @@ export default class SstExport extends BaseCommand<typeof SstExport> {
     const { name } = flags;
     const range = rangeOfFlags({ ...flags, limit: undefined });
     await refuseInvertedRange(range);
-    const { checkTableExport } = await import('../../transfer/check-table-export.js');
+    const { checkTableExport } = await import('../../tools/sst/check-table-export.js');
     await runSliced(checkTableExport(db, range), { nextTurn: () => setImmediate() }, { signal });
     let entries = 0;
     const detail = (): string => formatCountOf(entries, 'entry', 'entries');

@@ -3,8 +3,6 @@ import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { string as stringArg } from '@oclif/core/args';
 import { boolean } from '@oclif/core/flags';
-import type { IngestMarks } from '../../api/ingest/mark-ingested.js';
-import { openWorkdir } from '../../api/open-workdir.js';
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { formatBytes, formatCount, formatCountOf, formatDuration } from '../../base/text/units.js';
@@ -16,13 +14,15 @@ import { type Column, right, tableLines } from '../../cli/format/table.js';
 import { startProgress } from '../../cli/io/progress.js';
 import { mustBeFiles } from '../../cli/io/source.js';
 import { markReporter } from '../../cli/reports/marked-indexes.js';
-import type { ReachedCluster } from '../../client/reach-cluster.js';
 import type { Db } from '../../engine/db.js';
 import { refusePlainSource } from '../../engine/encryption/single-files.js';
 import type { BuiltTable } from '../../engine/external/built-table.js';
 import type { IngestedTable } from '../../engine/external/ingest.js';
 import { settledFile } from '../../engine/files/settled-path.js';
 import { FORMAT_REDIS_7_4 } from '../../engine/write/format-gate.js';
+import type { ReachedCluster } from '../../library/client/reach-cluster.js';
+import type { IngestMarks } from '../../library/embedded/ingest/mark-ingested.js';
+import { openWorkdir } from '../../library/embedded/open-workdir.js';
 
 /** The interval between progress updates. */
 const POLL_MS = 200;
@@ -118,7 +118,7 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
         hint: 'Leave out --options and --among-files, or give --workdir instead of --cluster',
       });
     }
-    const { withClusterAt } = await import('../../client/connect-to.js');
+    const { withClusterAt } = await import('../../library/client/connect-to.js');
     const startMs = performance.now();
     const ingested = await withClusterAt(flags, (env, cluster) =>
       this.#withMarkedTables(env, files, async (paths) => {
@@ -137,7 +137,7 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
     files: readonly string[],
     ingest: (paths: readonly string[]) => Promise<Ingested>,
   ): Promise<Ingested> {
-    const { ingestMarkedTables } = await import('../../api/ingest/marked-tables.js');
+    const { ingestMarkedTables } = await import('../../library/embedded/ingest/marked-tables.js');
     const directories: string[] = [];
     const newPath = async (file: string): Promise<string> => {
       directories.push(await mkdtemp(join(tmpdir(), 'nokv-ingest-')));
@@ -165,13 +165,13 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
     { calls, nodes }: ReachedCluster,
     files: readonly string[],
   ): Promise<BuiltTable[]> {
-    const { ingestFilesIntoCluster } = await import('../../cluster-backup/ingest-files.js');
+    const { ingestFilesIntoCluster } = await import('../../tools/cluster-backup/ingest-files.js');
     const { flags, signal } = this;
     const total = files.reduce((sum, file) => sum + (env.fs.stat(file)?.bytes ?? 0), 0);
     const options = { verify: flags.verify, signal, bytesPerSecond: flags['rate-limit'] };
     const marks = await this.#marks(async () => {
-      const { ClusterClient } = await import('../../client/cluster-client.js');
-      const { bytePlaceOf } = await import('../../client/typed/byte-place.js');
+      const { ClusterClient } = await import('../../library/client/cluster-client.js');
+      const { bytePlaceOf } = await import('../../library/client/typed/byte-place.js');
       return bytePlaceOf(new ClusterClient(env, calls, nodes));
     });
     const beforeWrites = (): Promise<void> => marks.before(env.fs, files);
@@ -181,7 +181,7 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
   }
 
   async #marks(openPlace: () => Promise<object>): Promise<IngestMarks> {
-    const { IngestMarks } = await import('../../api/ingest/mark-ingested.js');
+    const { IngestMarks } = await import('../../library/embedded/ingest/mark-ingested.js');
     return new IngestMarks(
       openPlace,
       markReporter((text) => this.caution(text)),
@@ -199,11 +199,13 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
       const { env, tree } = db.parts;
       if (env.encryption !== undefined) for (const file of files) refusePlainSource(env.fs, settledFile(env.fs, file));
       if (tree.formatVersion < FORMAT_REDIS_7_4) {
-        const { refuseNewLayoutsIn } = await import('../../transfer/check-layouts.js');
+        const { refuseNewLayoutsIn } = await import('../../tools/sst/check-layouts.js');
         await refuseNewLayoutsIn(env, files, signal);
       }
-      const marks = await this.#marks(async () => (await import('../../api/byte-place.js')).bytePlaceOf(db));
-      const { ingestMarked } = await import('../../api/ingest/ingest-marked.js');
+      const marks = await this.#marks(async () =>
+        (await import('../../library/embedded/byte-place.js')).bytePlaceOf(db),
+      );
+      const { ingestMarked } = await import('../../library/embedded/ingest/ingest-marked.js');
       const options = { move, verify, signal };
       return await ingestMarked(db, files, options, (paths) => db.ingest(paths, options), marks);
     } finally {

@@ -6,7 +6,7 @@ import { requireWorkdir } from '../../cli/flags/one-of.js';
 import { formatRange } from '../../cli/format/key-format.js';
 import { right } from '../../cli/format/table.js';
 import { tableFacts } from '../../cli/reports/table-facts.js';
-import { readTableFile, readTables } from '../../diagnose/inspect/workdir.js';
+import { readTableFile, readTables } from '../../tools/diagnose/inspect/workdir.js';
 
 type Report = Awaited<ReturnType<typeof readTables>>;
 type Table = Report['tables'][number];

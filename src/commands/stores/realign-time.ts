@@ -15,7 +15,7 @@ export default class StoresRealignTime extends InspectingCommand<typeof StoresRe
   static override flags = clusterFlags;
 
   override async run(): Promise<{ offset_ms: number; added_ms: number }> {
-    const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
+    const { ClusterAdmin } = await import('../../library/client/admin/cluster-admin.js');
     const { offsetMs, addedMs } = await ClusterAdmin.fromFlags(this.flags).realignTime();
     await this.text(
       addedMs === 0

@@ -21,8 +21,8 @@ export default class StoresRejoin extends InspectingCommand<typeof StoresRejoin>
   static override flags = { workdir: workdirFlag, ...clusterFlags };
 
   override async run(): Promise<Result> {
-    const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
-    const { rejoinStore } = await import('../../node/store/rejoin.js');
+    const { ClusterAdmin } = await import('../../library/client/admin/cluster-admin.js');
+    const { rejoinStore } = await import('../../server/store/rejoin.js');
     const admin = ClusterAdmin.fromFlags(this.flags);
     const { storeId, oldFiles } = await rejoinStore(this.flags.workdir, admin, undefined, this.signal);
     await this.text(`store ${storeId} is empty, and gets its replicas back when you start it`);

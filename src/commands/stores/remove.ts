@@ -17,7 +17,7 @@ export default class StoresRemove extends InspectingCommand<typeof StoresRemove>
   static override flags = clusterFlags;
 
   override async run(): Promise<{ removed: number }> {
-    const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
+    const { ClusterAdmin } = await import('../../library/client/admin/cluster-admin.js');
     const { store: storeId } = this.args;
     await ClusterAdmin.fromFlags(this.flags).stores({ kind: 'stores', step: 'remove', storeId });
     await this.text(`store ${storeId} is forgotten`);

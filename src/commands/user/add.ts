@@ -38,9 +38,9 @@ export default class UserAdd extends CatalogCommand<typeof UserAdd> {
   };
 
   override async run(): Promise<Changed & { password: string | null }> {
-    const { usersAt } = await import('../../node/access/users-at.js');
-    const { addUser } = await import('../../auth/catalog-edits.js');
-    const { readPasswordFile } = await import('../../config/secret-file.js');
+    const { usersAt } = await import('../../server/access/users-at.js');
+    const { addUser } = await import('../../base/auth/catalog-edits.js');
+    const { readPasswordFile } = await import('../../cluster/config/secret-file.js');
     const { user: name } = this.args;
     const { role: roles = [], 'new-password-file': file, 'no-password': hasNone } = this.flags;
     const generated = file === undefined && !hasNone ? generatePassword() : undefined;

@@ -18,8 +18,8 @@ export default class UserExport extends InspectingCommand<typeof UserExport> {
   static override flags = clusterFlags;
 
   override async run(): Promise<{ revision: number; users: number; roles: number }> {
-    const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
-    const { writeUsersFile } = await import('../../config/users-file.js');
+    const { ClusterAdmin } = await import('../../library/client/admin/cluster-admin.js');
+    const { writeUsersFile } = await import('../../cluster/config/users-file.js');
     const { file } = this.args;
     const catalog = await ClusterAdmin.fromFlags(this.flags).catalog();
     const [users, roles] = [catalog.users.length, catalog.roles.length];

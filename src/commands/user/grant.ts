@@ -14,8 +14,8 @@ export default class UserGrant extends CatalogCommand<typeof UserGrant> {
   static override flags = targetFlags;
 
   override async run(): Promise<Changed> {
-    const { usersAt } = await import('../../node/access/users-at.js');
-    const { grantRole } = await import('../../auth/catalog-edits.js');
+    const { usersAt } = await import('../../server/access/users-at.js');
+    const { grantRole } = await import('../../base/auth/catalog-edits.js');
     const { user, role } = this.args;
     const change = await usersAt(this.flags).changeCatalog((catalog) => grantRole(catalog, user, role));
     return this.showChange(change, `user ${user} has the role ${role}`);

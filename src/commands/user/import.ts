@@ -18,9 +18,9 @@ export default class UserImport extends CatalogCommand<typeof UserImport> {
   static override flags = clusterFlags;
 
   override async run(): Promise<Changed> {
-    const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
-    const { importCatalog } = await import('../../auth/catalog-edits.js');
-    const { readUsersFile } = await import('../../config/users-file.js');
+    const { ClusterAdmin } = await import('../../library/client/admin/cluster-admin.js');
+    const { importCatalog } = await import('../../base/auth/catalog-edits.js');
+    const { readUsersFile } = await import('../../cluster/config/users-file.js');
     const saved = readUsersFile(this.args.file);
     const change = await ClusterAdmin.fromFlags(this.flags).changeCatalog((catalog) => importCatalog(catalog, saved));
     const [users, roles] = [saved.users.length, saved.roles.length];

@@ -13,8 +13,8 @@ export default class UserList extends InspectingCommand<typeof UserList> {
   static override flags = targetFlags;
 
   override async run(): Promise<{ revision: number; users: readonly object[] }> {
-    const { usersAt } = await import('../../node/access/users-at.js');
-    const { isDisabled } = await import('../../auth/catalog.js');
+    const { usersAt } = await import('../../server/access/users-at.js');
+    const { isDisabled } = await import('../../base/auth/catalog.js');
     const catalog = await usersAt(this.flags).catalog();
     const users = catalog.users
       .map((user) => {

@@ -34,9 +34,9 @@ export default class UserPasswd extends CatalogCommand<typeof UserPasswd> {
   };
 
   override async run(): Promise<Changed & { password: string | null }> {
-    const { usersAt } = await import('../../node/access/users-at.js');
-    const edits = await import('../../auth/catalog-edits.js');
-    const { readPasswordFile } = await import('../../config/secret-file.js');
+    const { usersAt } = await import('../../server/access/users-at.js');
+    const edits = await import('../../base/auth/catalog-edits.js');
+    const { readPasswordFile } = await import('../../cluster/config/secret-file.js');
     const { user } = this.args;
     const { 'new-password-file': file, 'keep-old': keepsOld, 'drop-old': dropsOld } = this.flags;
     const admin = usersAt(this.flags);

@@ -12,8 +12,8 @@ export default class UserRemove extends CatalogCommand<typeof UserRemove> {
   static override flags = targetFlags;
 
   override async run(): Promise<Changed> {
-    const { usersAt } = await import('../../node/access/users-at.js');
-    const { removeUser } = await import('../../auth/catalog-edits.js');
+    const { usersAt } = await import('../../server/access/users-at.js');
+    const { removeUser } = await import('../../base/auth/catalog-edits.js');
     const { user } = this.args;
     const change = await usersAt(this.flags).changeCatalog((catalog) => removeUser(catalog, user));
     if (change.after.users.length === 0 && this.flags.workdir === undefined) {

@@ -12,8 +12,8 @@ export default class UserRevoke extends CatalogCommand<typeof UserRevoke> {
   static override flags = targetFlags;
 
   override async run(): Promise<Changed> {
-    const { usersAt } = await import('../../node/access/users-at.js');
-    const { revokeRole } = await import('../../auth/catalog-edits.js');
+    const { usersAt } = await import('../../server/access/users-at.js');
+    const { revokeRole } = await import('../../base/auth/catalog-edits.js');
     const { user, role } = this.args;
     const change = await usersAt(this.flags).changeCatalog((catalog) => revokeRole(catalog, user, role));
     return this.showChange(change, `user ${user} no longer has the role ${role}`);

@@ -3,8 +3,8 @@ import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { optionsFlag, ratioFlag, workdirFlag } from '../../cli/flags/common-flags.js';
 import { toggle } from '../../cli/flags/flag-builders.js';
 import { NO_SEGMENTS, segmentSections, watchedGarbageText } from '../../cli/reports/segment-table.js';
-import { collectValueLog, planCollection, readValueLog } from '../../diagnose/inspect/workdir.js';
 import { valueLogName } from '../../engine/files/file-names.js';
+import { collectValueLog, planCollection, readValueLog } from '../../tools/diagnose/inspect/workdir.js';
 
 type Collection = Awaited<ReturnType<typeof collectValueLog>>;
 

@@ -1,8 +1,8 @@
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { ratioFlag, workdirFlag } from '../../cli/flags/common-flags.js';
 import { NO_SEGMENTS, segmentSections, UNCOUNTED_GARBAGE } from '../../cli/reports/segment-table.js';
-import { readValueLog } from '../../diagnose/inspect/workdir.js';
 import { valueLogName } from '../../engine/files/file-names.js';
+import { readValueLog } from '../../tools/diagnose/inspect/workdir.js';
 
 type Report = ReturnType<typeof readValueLog>;
 

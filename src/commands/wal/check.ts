@@ -4,7 +4,7 @@ import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { optionalWorkdirFlag } from '../../cli/flags/common-flags.js';
 import { requireWorkdir } from '../../cli/flags/one-of.js';
 import { right } from '../../cli/format/table.js';
-import { checkLogFile, checkLogs } from '../../diagnose/inspect/workdir.js';
+import { checkLogFile, checkLogs } from '../../tools/diagnose/inspect/workdir.js';
 
 type Report = ReturnType<typeof checkLogs>;
 

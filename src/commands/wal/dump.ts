@@ -7,7 +7,7 @@ import { toggle } from '../../cli/flags/flag-builders.js';
 import { requireWorkdir } from '../../cli/flags/one-of.js';
 import { checkJsonBytes } from '../../cli/format/json-limit.js';
 import { entryPieces, jsonBytesOf } from '../../cli/reports/dumped-entry.js';
-import { dumpLogFile, dumpLogs } from '../../diagnose/inspect/workdir.js';
+import { dumpLogFile, dumpLogs } from '../../tools/diagnose/inspect/workdir.js';
 
 type Dump = ReturnType<typeof dumpLogs>;
 type DumpedRecord = Dump['records'] extends Iterable<infer Item> ? Item : never;

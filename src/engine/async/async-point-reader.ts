@@ -6,14 +6,14 @@
  * The methods return a promise only if the read has to wait for the disk.
  */
 
+import { checkKeys } from '../../base/arguments/checks.js';
+import { familyOf } from '../../base/arguments/families.js';
+import { NAMES } from '../../base/arguments/option-names.js';
+import type { Key } from '../../base/arguments/types.js';
 import { detach } from '../../base/bytes/bytes.js';
 import type { Clock } from '../../base/env.js';
 import { ClosedError } from '../../base/errors.js';
 import { SEQ_MAX } from '../../base/limits.js';
-import { checkKeys } from '../../requests/checks.js';
-import { familyOf } from '../../requests/families.js';
-import { NAMES } from '../../requests/option-names.js';
-import type { Key } from '../../requests/types.js';
 import { KeyBuffer } from '../key.js';
 import { limitsOf } from '../read/read-limits.js';
 import type { PointReader, ReadState } from '../read/read-view.js';

@@ -17,9 +17,9 @@ import type { FsFile, StoredFile } from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
 import { writeWhole } from '../../base/files/write-whole.js';
 import { KIB } from '../../base/limits.js';
-import { ENCRYPTED_CONTENT_AT as CONTENT_AT } from '../../log/format-version.js';
-import { LOG_HEADER_BYTES } from '../../log/record-log.js';
-import { findSyncTrailers, SYNC_TRAILER_BYTES } from '../../log/sync-trailer.js';
+import { ENCRYPTED_CONTENT_AT as CONTENT_AT } from '../../base/record-log/format-version.js';
+import { LOG_HEADER_BYTES } from '../../base/record-log/record-log.js';
+import { findSyncTrailers, SYNC_TRAILER_BYTES } from '../../base/record-log/sync-trailer.js';
 import { readAsyncFrom } from '../files/read-async.js';
 import { encodeSaltCopy, readSaltCopy, SALT_BYTES, SALT_COPY_CHARS } from './salt-copy.js';
 

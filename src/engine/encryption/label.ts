@@ -6,8 +6,14 @@
 import { CHECKSUM_CRC32 } from '../../base/bytes/crc32.js';
 import type { SecretKey } from '../../base/encryption-keys/key-types.js';
 import type { Fs } from '../../base/env.js';
-import { FORMAT_ENCRYPTED } from '../../log/format-version.js';
-import { encodeLogHeader, hasLogHeader, LOG_HEADER_BYTES, MAGIC_MANIFEST, MAGIC_WAL } from '../../log/record-log.js';
+import { FORMAT_ENCRYPTED } from '../../base/record-log/format-version.js';
+import {
+  encodeLogHeader,
+  hasLogHeader,
+  LOG_HEADER_BYTES,
+  MAGIC_MANIFEST,
+  MAGIC_WAL,
+} from '../../base/record-log/record-log.js';
 import { readHeader } from './encrypted-file.js';
 
 const VERSION_AT = 8;

@@ -10,7 +10,7 @@
 import { readU32, writeU32 } from '../../base/bytes/codec.js';
 import { crc32 } from '../../base/bytes/crc32.js';
 import type { FsFile } from '../../base/env.js';
-import { ENCRYPTED_CONTENT_AT } from '../../log/format-version.js';
+import { ENCRYPTED_CONTENT_AT } from '../../base/record-log/format-version.js';
 
 export const SALT_BYTES = 32; // on disk, frozen
 const CHECKED_BYTES = SALT_BYTES + 4;

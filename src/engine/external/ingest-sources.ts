@@ -3,9 +3,9 @@
  * runs them.
  */
 
+import { checkNames } from '../../base/arguments/option-names.js';
 import type { Env } from '../../base/env.js';
 import { NokvError, typeError } from '../../base/errors.js';
-import { checkNames } from '../../requests/option-names.js';
 import { refusePlainSource } from '../encryption/single-files.js';
 import { tableName } from '../files/file-names.js';
 import type { FamilyName } from '../options.js';

@@ -6,14 +6,14 @@
  * order was not added, and the writer goes on; after an I/O error only `abort` is of use.
  */
 
+import { checkVersion, expiryOf, valueBytes } from '../../base/arguments/checks.js';
+import { familyOf } from '../../base/arguments/families.js';
+import { checkNames, NAMES } from '../../base/arguments/option-names.js';
+import type { Key, PutOptions, Value } from '../../base/arguments/types.js';
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { Env, FileAccess, Fs } from '../../base/env.js';
 import { ClosedError, NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
-import { checkVersion, expiryOf, valueBytes } from '../../requests/checks.js';
-import { familyOf } from '../../requests/families.js';
-import { checkNames, NAMES } from '../../requests/option-names.js';
-import type { Key, PutOptions, Value } from '../../requests/types.js';
 import { KIND_DELETE, KIND_PUT, NO_EXPIRY } from '../entry.js';
 import { settledPath } from '../files/settled-path.js';
 import { FAMILY_DEFAULT, KeyBuffer } from '../key.js';

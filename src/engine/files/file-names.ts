@@ -1,7 +1,7 @@
 /** Builds and parses all file names in a workdir. File numbers come from one sequence and are never reused. */
 
 import type { Fs } from '../../base/env.js';
-import { RAFT_DIRECTORY, segmentNumber } from '../../log/raft-log-files.js';
+import { RAFT_DIRECTORY, segmentNumber } from '../../base/record-log/raft-log-files.js';
 
 export { BACKUPS_NAME, CURRENT_NAME, LOCK_NAME } from '../../base/files/marker-names.js';
 
@@ -54,7 +54,7 @@ export function isOwnFileName(directory: string, name: string): boolean {
   return OWN_FILE_NAMES.get(directory)?.test(name) === true;
 }
 
-/** A table that a member has put into a shared workdir for the owner to ingest (members/member/remote-ingest.ts). */
+/** A table that a member has put into a shared workdir for the owner to ingest (library/multi-process/member/remote-ingest.ts). */
 export interface StagedName {
   /** The id of the member. */
   readonly member: string;

@@ -14,8 +14,8 @@ import { CorruptionError, ModeError } from '../../base/errors.js';
 import { jsonLine, type JsonObject, readObjectFile } from '../../base/files/json-file.js';
 import { replaceTextSteps } from '../../base/files/replace-file.js';
 import { runBlocking, type SyncSteps } from '../../base/files/sync-steps.js';
+import { listSegments, RAFT_DIRECTORY } from '../../base/record-log/raft-log-files.js';
 import { shellWord } from '../../base/text/shell-word.js';
-import { listSegments, RAFT_DIRECTORY } from '../../log/raft-log-files.js';
 import { CURRENT_NAME, MODE_NAME } from './file-names.js';
 
 export const STANDALONE = 'standalone';

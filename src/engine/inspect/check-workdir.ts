@@ -6,8 +6,8 @@
 
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
+import { LOG_HEADER_BYTES, type LogHeader } from '../../base/record-log/record-log.js';
 import { runSliced, SLICE_BYTES, type SlicedWork } from '../../base/time/sliced-work.js';
-import { LOG_HEADER_BYTES, type LogHeader } from '../../log/record-log.js';
 import { entryKeyLength, entryKeyStart, entryKind, entrySeq, entryValueStart, KIND_VALUE_POINTER } from '../entry.js';
 import { segmentPath, SET_ASIDE_SUFFIX } from '../files/file-names.js';
 import { readMode } from '../files/mode-file.js';

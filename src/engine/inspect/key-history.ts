@@ -5,7 +5,7 @@
  */
 
 import { compareArrays, compareBytes, equalBytes } from '../../base/bytes/bytes.js';
-import { RECORD_HEADER_BYTES, scanRecords } from '../../log/record-log.js';
+import { RECORD_HEADER_BYTES, scanRecords } from '../../base/record-log/record-log.js';
 import {
   entryKeyLength,
   entryKeyStart,

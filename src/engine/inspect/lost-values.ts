@@ -3,7 +3,7 @@
  * drops later WALs.
  */
 
-import { crashOf } from '../../log/record-log-tail.js';
+import { crashOf } from '../../base/record-log/record-log-tail.js';
 import { ValueProbe } from '../recovery/value-probe.js';
 import { firstLostValue, recordToCut } from '../recovery/wal-recovery.js';
 import type { Inspection } from './open-inspection.js';

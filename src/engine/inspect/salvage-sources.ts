@@ -5,7 +5,7 @@
  */
 
 import { CorruptionError } from '../../base/errors.js';
-import { LOG_HEADER_BYTES } from '../../log/record-log.js';
+import { LOG_HEADER_BYTES } from '../../base/record-log/record-log.js';
 import { BlockCache } from '../cache/block-cache.js';
 import { isNewerLog } from '../recovery/left-over-logs.js';
 import { TableReader } from '../sst/table-reader.js';

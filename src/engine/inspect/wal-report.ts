@@ -2,7 +2,7 @@
 
 import type { Env, Fs } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
-import { scanRecords } from '../../log/record-log.js';
+import { scanRecords } from '../../base/record-log/record-log.js';
 import { unlockFile } from '../encryption/single-files.js';
 import { parseFileName } from '../files/file-names.js';
 import { walTypeName } from '../wal/format.js';

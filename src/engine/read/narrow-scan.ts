@@ -1,6 +1,6 @@
 /** Lets a scan of a store's workdir succeed if its limit ends it before the first key in doubt (locks-in-doubt.ts). */
 
-import { familyOf } from '../../requests/families.js';
+import { familyOf } from '../../base/arguments/families.js';
 import { rangeOf, type ScanOptions } from '../requests.js';
 import type { LocksInDoubt } from './locks-in-doubt.js';
 

@@ -3,9 +3,9 @@
  * uses a cursor.
  */
 
+import { checkVersion } from '../../base/arguments/checks.js';
+import { familyOf } from '../../base/arguments/families.js';
 import { SEQ_MAX } from '../../base/limits.js';
-import { checkVersion } from '../../requests/checks.js';
-import { familyOf } from '../../requests/families.js';
 import { FlatCursor, type RowQuery } from '../iterators/flat-cursor.js';
 import { FlatSource } from '../iterators/flat-source.js';
 import { MergingCursor } from '../iterators/merging.js';

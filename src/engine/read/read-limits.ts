@@ -1,7 +1,7 @@
 /** What a point read may see, given its options. */
 
+import { checkVersion } from '../../base/arguments/checks.js';
 import { SEQ_MAX } from '../../base/limits.js';
-import { checkVersion } from '../../requests/checks.js';
 import type { ReadOptions } from '../requests.js';
 import type { ReadLimits } from './read-view.js';
 import type { SnapshotRegistry } from './snapshot.js';

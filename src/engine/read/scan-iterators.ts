@@ -3,8 +3,8 @@
  * small row.
  */
 
+import { rejectedWith } from '../../base/arguments/checks.js';
 import type { Clock } from '../../base/env.js';
-import { rejectedWith } from '../../requests/checks.js';
 import type { DiskReads } from '../async/disk-reads.js';
 import type { Row } from './row.js';
 

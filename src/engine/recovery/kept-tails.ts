@@ -12,7 +12,7 @@ import { hasCode, refineHint } from '../../base/errors.js';
 import { writeDraftSteps } from '../../base/files/replace-file.js';
 import { directorySync, type SyncSteps } from '../../base/files/sync-steps.js';
 import { MIB } from '../../base/limits.js';
-import type { Crash } from '../../log/record-log-tail.js';
+import type { Crash } from '../../base/record-log/record-log-tail.js';
 import { directoryOf, manifestName, SET_ASIDE_SUFFIX } from '../files/file-names.js';
 import type { LoadedManifest } from '../manifest/manifest-reader.js';
 

@@ -8,8 +8,8 @@
 
 import type { Env, Fs } from '../../base/env.js';
 import { CorruptionError, hasCode, IoError } from '../../base/errors.js';
-import { crashOf, syncedBehind } from '../../log/record-log-tail.js';
-import { LOG_HEADER_BYTES, type LogHeader, scanRecords } from '../../log/record-log.js';
+import { crashOf, syncedBehind } from '../../base/record-log/record-log-tail.js';
+import { LOG_HEADER_BYTES, type LogHeader, scanRecords } from '../../base/record-log/record-log.js';
 import { parseFileName } from '../files/file-names.js';
 import { checkManifestContinues, type LoadedManifest, stampOf } from '../manifest/manifest-reader.js';
 import type { Version } from '../manifest/version.js';

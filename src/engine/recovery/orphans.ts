@@ -27,7 +27,7 @@
 import type { Env, Fs } from '../../base/env.js';
 import { CorruptionError, NokvError } from '../../base/errors.js';
 import { directorySync, type SyncSteps } from '../../base/files/sync-steps.js';
-import { LOG_HEADER_BYTES } from '../../log/record-log.js';
+import { LOG_HEADER_BYTES } from '../../base/record-log/record-log.js';
 import { BlockCache } from '../cache/block-cache.js';
 import {
   directoryOf,

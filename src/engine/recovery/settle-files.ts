@@ -7,7 +7,7 @@ import type { Env, FsFile } from '../../base/env.js';
 import { directorySync, type SyncSteps, together, turnOf } from '../../base/files/sync-steps.js';
 import { writeAgainSteps } from '../../base/files/write-whole.js';
 import { KIB } from '../../base/limits.js';
-import type { LogPosition } from '../../log/record-log.js';
+import type { LogPosition } from '../../base/record-log/record-log.js';
 import { bucketName, VALUE_LOG_DIRECTORY } from '../files/file-names.js';
 import type { Version } from '../manifest/version.js';
 import type { Tree } from '../tree.js';

@@ -8,10 +8,10 @@
  * into a row.
  */
 
+import { LOCKS_FAMILIES } from '../../base/arguments/families.js';
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { UserRange } from '../../base/key-range.js';
 import { MIB, SEQ_MAX } from '../../base/limits.js';
-import { LOCKS_FAMILIES } from '../../requests/families.js';
 import type { BatchOperation } from '../batch.js';
 import { KIND_DELETE, KIND_PUT } from '../entry.js';
 import { keyAfter } from '../key-range.js';

@@ -5,7 +5,7 @@
  */
 
 import { CorruptionError, errorFromPlain } from '../../base/errors.js';
-import { MAGIC_MANIFEST, MAGIC_WAL } from '../../log/record-log.js';
+import { MAGIC_MANIFEST, MAGIC_WAL } from '../../base/record-log/record-log.js';
 import type { Core } from '../core.js';
 import { CURRENT_NAME } from '../files/file-names.js';
 import { readCurrent } from '../manifest/current.js';

@@ -14,7 +14,7 @@ import {
   RECORD_HEADER_BYTES,
   RecordScanner,
   tagOf,
-} from '../../log/record-log.js';
+} from '../../base/record-log/record-log.js';
 import type { BlockCache } from '../cache/block-cache.js';
 import { KIND_VALUE_POINTER } from '../entry.js';
 import { withBadSectors } from '../inspect/bad-sectors.js';

@@ -9,6 +9,8 @@
  * function returns or throws, the transaction begins again after that clear, unless it may run only once.
  */
 
+import { rejectedWith } from '../../base/arguments/checks.js';
+import type { Caller, StrayWrites } from '../../base/arguments/stray-writes.js';
 import { assert } from '../../base/assert.js';
 import type { Env } from '../../base/env.js';
 import {
@@ -21,8 +23,6 @@ import {
 } from '../../base/errors.js';
 import type { TransactionLayer } from '../../base/rows/transaction-layer.js';
 import { backoffMs, withJitter } from '../../base/time/backoff.js';
-import { rejectedWith } from '../../requests/checks.js';
-import type { Caller, StrayWrites } from '../../requests/stray-writes.js';
 import { Ticket, type WaitLines } from './wait-lines.js';
 
 /** What an attempt needs of a transaction. */

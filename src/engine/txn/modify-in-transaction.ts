@@ -13,9 +13,9 @@
  * - A commit fails while a call is running.
  */
 
+import type { Caller } from '../../base/arguments/stray-writes.js';
+import type { RowEntry } from '../../base/arguments/types.js';
 import { typeError } from '../../base/errors.js';
-import type { Caller } from '../../requests/stray-writes.js';
-import type { RowEntry } from '../../requests/types.js';
 import { type Modifier, resultOf, whenResolved } from './modify-function.js';
 import { checkModify, type ModifiedRow, type TxnModifyOptions } from './modify.js';
 

@@ -3,12 +3,12 @@
  * overwritten ordinary version is kept only while a reader may need it, or until a compaction drops it.
  */
 
+import { isLimit } from '../../base/arguments/checks.js';
+import { familyOf } from '../../base/arguments/families.js';
+import { checkNames } from '../../base/arguments/option-names.js';
+import type { Key } from '../../base/arguments/types.js';
 import { equalBytes } from '../../base/bytes/bytes.js';
 import { rangeError } from '../../base/errors.js';
-import { isLimit } from '../../requests/checks.js';
-import { familyOf } from '../../requests/families.js';
-import { checkNames } from '../../requests/option-names.js';
-import type { Key } from '../../requests/types.js';
 import { KIND_DELETE, KIND_VALUE_POINTER } from '../entry.js';
 import { MergingCursor } from '../iterators/merging.js';
 import { encodeKey, keySuccessor } from '../key.js';

@@ -29,7 +29,7 @@ import { CHECKSUM_TYPES, isChecksumType } from '../../base/bytes/checksum.js';
 import { getU64, putU64, viewOf } from '../../base/bytes/codec.js';
 import { CHECKSUM_CRC32, crc32 } from '../../base/bytes/crc32.js';
 import { CorruptionError, FormatError } from '../../base/errors.js';
-import { hexOf } from '../../log/record-log.js';
+import { hexOf } from '../../base/record-log/record-log.js';
 
 const VALUE_LOG_MAGIC = 'NOKVVLG1'; // on disk, frozen
 /** Version 2 allows checksums other than CRC-32. Builds that write version 1 ignore the checksum type. */

@@ -4,7 +4,7 @@
  * restart, and no sampling is needed.
  */
 
-import { checkNumeric } from '../../base/arguments.js';
+import { checkNumeric } from '../../base/arguments/early-checks.js';
 import { NokvError } from '../../base/errors.js';
 import type { Version } from '../manifest/version.js';
 import { VALUE_LOG_HEADER_BYTES } from './format.js';

@@ -9,7 +9,7 @@
  */
 
 import { CorruptionError } from '../../base/errors.js';
-import { RECORD_TYPE_MAX } from '../../log/record-log.js';
+import { RECORD_TYPE_MAX } from '../../base/record-log/record-log.js';
 import { entryBytes, entryFault } from '../entry.js';
 
 /** Record types; on disk, frozen. TYPE_NAMES has the others. */

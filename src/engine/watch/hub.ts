@@ -12,7 +12,7 @@ import { assert } from '../../base/assert.js';
 import { NokvError } from '../../base/errors.js';
 import type { Syncable } from '../../base/files/sync-steps.js';
 import type { EncodedRange } from '../../base/key-range.js';
-import { RECORD_HEADER_BYTES } from '../../log/record-log.js';
+import { RECORD_HEADER_BYTES } from '../../base/record-log/record-log.js';
 import {
   entryBytes,
   entryKeyLength,

@@ -8,7 +8,7 @@ import { TextDecoder } from 'node:util';
 import { CHECKSUM_LINE_BYTES, checksumLine } from '../../base/files/checksum-line.js';
 import { fieldsOf, ShapeError } from '../../base/json-fields.js';
 import { FILE_NUMBER_MAX, SEQ_MAX } from '../../base/limits.js';
-import { LOG_BYTES_MAX } from '../../log/record-log.js';
+import { LOG_BYTES_MAX } from '../../base/record-log/record-log.js';
 import { jsonOfMeta, metaOf } from '../manifest/version-edit.js';
 import type { TableMeta } from '../table-meta.js';
 

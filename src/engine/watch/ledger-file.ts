@@ -11,7 +11,7 @@
 
 import { fieldsOf } from '../../base/json-fields.js';
 import { FILE_NUMBER_MAX, SEQ_MAX } from '../../base/limits.js';
-import { LOG_BYTES_MAX } from '../../log/record-log.js';
+import { LOG_BYTES_MAX } from '../../base/record-log/record-log.js';
 import { decodeLine, encodeLine } from './index-file.js';
 import type { Span } from './sequence-ledger.js';
 

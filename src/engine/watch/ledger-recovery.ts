@@ -9,7 +9,7 @@
 
 import { viewOf } from '../../base/bytes/codec.js';
 import type { Fs } from '../../base/env.js';
-import { LOG_HEADER_BYTES, RECORD_HEADER_BYTES } from '../../log/record-log.js';
+import { LOG_HEADER_BYTES, RECORD_HEADER_BYTES } from '../../base/record-log/record-log.js';
 import { ENTRY_HEADER_BYTES, entrySeq } from '../entry.js';
 import type { UnloggedTable } from '../manifest/unlogged-tables.js';
 import { BATCH_COUNT_BYTES } from '../wal/format.js';

@@ -3,14 +3,14 @@
  *
  *   token = log . bytes . chain . skip        integers in base 36: "5.1jk.1b2c3d4.0"
  *
- * `chain` is the log's running checksum over everything before the position (log/record-log.ts). A token therefore
+ * `chain` is the log's running checksum over everything before the position (base/record-log/record-log.ts). A token therefore
  * matches only the database that issued it, and copies that share its history up to that point. A token for records
  * that a power loss dropped does not match either.
  */
 
 import { NokvError, typeError } from '../../base/errors.js';
 import { FILE_NUMBER_MAX } from '../../base/limits.js';
-import { LOG_BYTES_MAX, LOG_HEADER_BYTES } from '../../log/record-log.js';
+import { LOG_BYTES_MAX, LOG_HEADER_BYTES } from '../../base/record-log/record-log.js';
 
 export interface Place {
   /** Number of the log segment. */

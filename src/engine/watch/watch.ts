@@ -1,10 +1,10 @@
 /** Implements `db.watch()`, which streams the changes to a key range from now on or after a token. */
 
+import { familyOf } from '../../base/arguments/families.js';
+import { checkNames } from '../../base/arguments/option-names.js';
+import type { Key } from '../../base/arguments/types.js';
 import { typeError } from '../../base/errors.js';
 import type { WatchOptions } from '../../base/rows/change.js';
-import { familyOf } from '../../requests/families.js';
-import { checkNames } from '../../requests/option-names.js';
-import type { Key } from '../../requests/types.js';
 import type { OpenWatch } from '../member-link.js';
 import type { FamilyName } from '../options.js';
 import type { DbParts } from '../parts.js';

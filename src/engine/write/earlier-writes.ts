@@ -2,7 +2,7 @@
  * Lets a read wait for the writes of one key that are in the write queue, without waiting for any sync.
  */
 
-import type { Key } from '../../requests/types.js';
+import type { Key } from '../../base/arguments/types.js';
 import { FAMILY_DEFAULT, type KeyBuffer } from '../key.js';
 import { findPending } from './pending-entries.js';
 import type { WriteQueue } from './write-queue.js';

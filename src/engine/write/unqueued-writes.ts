@@ -3,8 +3,8 @@
  * other calls of the database consult this object, so that they do not overtake those writes.
  */
 
-import { coversEarlierWrites } from '../../requests/checks.js';
-import type { WriteOptions } from '../../requests/types.js';
+import { coversEarlierWrites } from '../../base/arguments/checks.js';
+import type { WriteOptions } from '../../base/arguments/types.js';
 import type { LoneAttempt } from '../txn/modify.js';
 import type { PlainWriter } from '../txn/remote-writer.js';
 

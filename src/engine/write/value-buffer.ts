@@ -3,11 +3,11 @@
  * an allocation.
  */
 
+import { valueBytes } from '../../base/arguments/checks.js';
+import type { Value } from '../../base/arguments/types.js';
 import { bufferOver } from '../../base/bytes/bytes.js';
 import { KIB } from '../../base/limits.js';
 import { requireUtf8, UTF8_BYTES_MAX } from '../../base/text/utf8.js';
-import { valueBytes } from '../../requests/checks.js';
-import type { Value } from '../../requests/types.js';
 
 /** A longer string gets memory of its own, so that the buffer never exceeds 768 KiB. */
 export const REUSED_CHARS_MAX = 256 * KIB;

@@ -4,8 +4,8 @@
  * is then written, made visible and synced as a unit.
  */
 
-import { RECORD_HEADER_BYTES } from '../../log/record-log.js';
-import { DEFERRED, type WriteDurability } from '../../requests/checks.js';
+import { DEFERRED, type WriteDurability } from '../../base/arguments/checks.js';
+import { RECORD_HEADER_BYTES } from '../../base/record-log/record-log.js';
 import { entryBytes, entryKeyLength, entryKeyStart } from '../entry.js';
 import { hashEncodedKey } from '../key.js';
 import type { LoggedMemtable } from './logged-memtable.js';

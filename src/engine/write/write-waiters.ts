@@ -25,10 +25,10 @@
  *   that is in this queue, because the holder may await that write (txn/reservation.ts).
  */
 
+import { rejectedWith } from '../../base/arguments/checks.js';
 import type { Env } from '../../base/env.js';
 import { BusyError } from '../../base/errors.js';
 import { GIB, KIB, MIB } from '../../base/limits.js';
-import { rejectedWith } from '../../requests/checks.js';
 import type { KeyBuffer } from '../key.js';
 import { nothingWritten } from './nothing-written.js';
 import type { Waiter, WriteCounters } from './write-queue-host.js';

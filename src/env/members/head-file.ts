@@ -1,5 +1,5 @@
 /**
- * Opens the head file of a shared workdir (members/head.ts). Members keep it open across takeovers, so NoKV never
+ * Opens the head file of a shared workdir (library/multi-process/head.ts). Members keep it open across takeovers, so NoKV never
  * deletes it, and replaces it only if it is unusable. No symbolic link is followed.
  */
 

@@ -22,17 +22,17 @@ import { CorruptionError, IoError, NokvError } from '../../base/errors.js';
 import { directorySync } from '../../base/files/sync-steps.js';
 import { writeAgain } from '../../base/files/write-whole.js';
 import { MIB } from '../../base/limits.js';
-import { FORMAT_VERSION_COMPATIBLE } from '../../log/format-version.js';
-import { RAFT_DIRECTORY, segmentName } from '../../log/raft-log-files.js';
-import { crashOf } from '../../log/record-log-tail.js';
-import { createLogFile, RecordLogWriter } from '../../log/record-log-writer.js';
+import { FORMAT_VERSION_COMPATIBLE } from '../../base/record-log/format-version.js';
+import { RAFT_DIRECTORY, segmentName } from '../../base/record-log/raft-log-files.js';
+import { crashOf } from '../../base/record-log/record-log-tail.js';
+import { createLogFile, RecordLogWriter } from '../../base/record-log/record-log-writer.js';
 import {
   LOG_HEADER_BYTES,
   type LogHeader,
   type LogPosition,
   MAGIC_RAFT,
   RECORD_HEADER_BYTES,
-} from '../../log/record-log.js';
+} from '../../base/record-log/record-log.js';
 import { type Entries, HardState } from '../core/index.js';
 import {
   PART_APPEND,

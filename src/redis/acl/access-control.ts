@@ -4,11 +4,11 @@
  * docs/internals/access-control.md.
  */
 
-import { type Actor, AuditLog } from '../../auth/audit-log.js';
-import { Authenticator, SECRET_HOLDER, UNKNOWN_USER } from '../../auth/authenticator.js';
-import { EMPTY_CATALOG } from '../../auth/catalog.js';
-import { sourceOf } from '../../auth/login-throttle.js';
-import { hashesOf } from '../../auth/scram.js';
+import { type Actor, AuditLog } from '../../base/auth/audit-log.js';
+import { Authenticator, SECRET_HOLDER, UNKNOWN_USER } from '../../base/auth/authenticator.js';
+import { EMPTY_CATALOG } from '../../base/auth/catalog.js';
+import { sourceOf } from '../../base/auth/login-throttle.js';
+import { hashesOf } from '../../base/auth/scram.js';
 import type { Env, Log } from '../../base/env.js';
 import type { CommandSpec } from '../command.js';
 import { describeClient } from '../commands/client.js';

@@ -1,6 +1,6 @@
 /** A user of the catalog as Redis sees it. */
 
-import { ADMIN_ROLE, type Catalog, type Grant, MONITOR_ROLE, type User } from '../../auth/catalog.js';
+import { ADMIN_ROLE, type Catalog, type Grant, MONITOR_ROLE, type User } from '../../base/auth/catalog.js';
 import { DEFAULT_USER } from './login.js';
 import { Rights } from './rights.js';
 import {

@@ -1,6 +1,6 @@
 /** The identity of a connection. */
 
-import type { Session } from '../../auth/authenticator.js';
+import type { Session } from '../../base/auth/authenticator.js';
 
 /** The user of a connection that has not logged in, and of AUTH without a name. */
 export const DEFAULT_USER = 'default';

@@ -3,9 +3,9 @@
  * meanwhile.
  */
 
-import { addUser, removeUser, withUser } from '../../auth/catalog-edits.js';
-import { type Catalog, isName, PASSWORDS_MAX, type User, type Verifier } from '../../auth/catalog.js';
-import { deriveKeys, hashesOf, isSameKey } from '../../auth/scram.js';
+import { addUser, removeUser, withUser } from '../../base/auth/catalog-edits.js';
+import { type Catalog, isName, PASSWORDS_MAX, type User, type Verifier } from '../../base/auth/catalog.js';
+import { deriveKeys, hashesOf, isSameKey } from '../../base/auth/scram.js';
 import type { Env } from '../../base/env.js';
 import { KIB } from '../../base/limits.js';
 import { shown } from '../protocol/error-text.js';

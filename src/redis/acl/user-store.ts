@@ -1,7 +1,7 @@
 /** The interface through which a gateway reads and changes the users of its workdir or cluster. */
 
-import type { CatalogSource } from '../../auth/authenticator.js';
-import type { Catalog } from '../../auth/catalog.js';
+import type { CatalogSource } from '../../base/auth/authenticator.js';
+import type { Catalog } from '../../base/auth/catalog.js';
 import type { Env, Log } from '../../base/env.js';
 
 export type UserEdit = (catalog: Catalog) => Catalog | Promise<Catalog>;

@@ -1,6 +1,6 @@
 /** ACL: manages and describes the users. The checks themselves are in src/redis/acl. */
 
-import { randomBytes } from '../../auth/scram.js';
+import { randomBytes } from '../../base/auth/scram.js';
 import type { Account } from '../acl/account.js';
 import { CATEGORIES } from '../acl/categories.js';
 import { DEFAULT_USER } from '../acl/login.js';

@@ -4,7 +4,6 @@
  */
 
 import { describe, expect, it } from 'vitest';
-import { openDb } from '../../../src/api/open.js';
 import { notedDatabase, OriginNote } from '../../../src/backup/history/origin.js';
 import { describeWith } from '../../../src/backup/list-backups.js';
 import { chainIds } from '../../../src/backup/log/chain.js';
@@ -14,8 +13,9 @@ import { removeDirectorySteps } from '../../../src/backup/restore/restore-direct
 import { type RestoreOptions, restoreWith } from '../../../src/backup/restore/restore-workdir.js';
 import { openTarget } from '../../../src/backup/target/target.js';
 import { verifyWith } from '../../../src/backup/verify-backups.js';
+import { SYSTEM_FAMILY } from '../../../src/base/arguments/families.js';
 import { runBlocking } from '../../../src/base/files/sync-steps.js';
-import { SYSTEM_FAMILY } from '../../../src/requests/families.js';
+import { openDb } from '../../../src/library/embedded/open.js';
 import { text, TINY } from '../../engine/db-fixture.js';
 import { createFile } from '../../support/files.js';
 import { drive } from '../log/log-fixture.js';

@@ -9,7 +9,7 @@ import { encodeChain, openChains } from '../../../src/backup/log/chain.js';
 import { readInventory } from '../../../src/backup/log/inventory.js';
 import { chainName, counterOf } from '../../../src/backup/log/layout.js';
 import { openTarget } from '../../../src/backup/target/target.js';
-import { SYSTEM_FAMILY } from '../../../src/requests/families.js';
+import { SYSTEM_FAMILY } from '../../../src/base/arguments/families.js';
 import { createFile } from '../../support/files.js';
 import { DAY_MS, Site, TARGET } from './site-fixture.js';
 

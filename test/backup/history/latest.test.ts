@@ -1,7 +1,6 @@
 /** What a restore of the latest state does about each thing in a target that may be newer than the end of the log. */
 
 import { describe, expect, it } from 'vitest';
-import { openDb } from '../../../src/api/open.js';
 import { tableName } from '../../../src/backup/cluster-backup.js';
 import { recordName } from '../../../src/backup/format.js';
 import { chainIds, encodeChain } from '../../../src/backup/log/chain.js';
@@ -9,6 +8,7 @@ import { decodeChunk, encodeChunk } from '../../../src/backup/log/chunk.js';
 import { chainId, chainName, endName, headName } from '../../../src/backup/log/layout.js';
 import { type RestoreOptions, restoreWith } from '../../../src/backup/restore/restore-workdir.js';
 import { openTarget } from '../../../src/backup/target/target.js';
+import { openDb } from '../../../src/library/embedded/open.js';
 import { createDbEnv, TINY } from '../../engine/db-fixture.js';
 import { clusterRecord, drive } from '../log/log-fixture.js';
 

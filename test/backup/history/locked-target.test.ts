@@ -3,8 +3,8 @@
  */
 
 import { expect, it } from 'vitest';
-import { openDb } from '../../../src/api/open.js';
 import { restoreWith } from '../../../src/backup/restore/restore-workdir.js';
+import { openDb } from '../../../src/library/embedded/open.js';
 import { TINY } from '../../engine/db-fixture.js';
 import { drive } from '../log/log-fixture.js';
 import { LATEST, Site, TARGET } from './site-fixture.js';

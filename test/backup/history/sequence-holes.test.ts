@@ -8,7 +8,6 @@
 
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { openDb } from '../../../src/api/open.js';
 import { openChains } from '../../../src/backup/log/chain.js';
 import { encodeChunk, writeChange, writeTransaction } from '../../../src/backup/log/chunk.js';
 import { restoreWith } from '../../../src/backup/restore/restore-workdir.js';
@@ -16,6 +15,7 @@ import { openTarget } from '../../../src/backup/target/target.js';
 import { verifyWith } from '../../../src/backup/verify-backups.js';
 import { ByteWriter } from '../../../src/base/bytes/byte-writer.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
+import { openDb } from '../../../src/library/embedded/open.js';
 import { createDbEnv, TINY } from '../../engine/db-fixture.js';
 import { createFile } from '../../support/files.js';
 

@@ -1,10 +1,10 @@
 /** A machine with a backup target, on which tests play histories of a database and its copies. */
 
-import { openDb } from '../../../src/api/open.js';
 import { notedDatabase, OriginNote } from '../../../src/backup/history/origin.js';
 import { pruneWith } from '../../../src/backup/prune-backups.js';
 import { type RestoreOptions, restoreWith } from '../../../src/backup/restore/restore-workdir.js';
 import { hasCode } from '../../../src/base/errors.js';
+import { openDb } from '../../../src/library/embedded/open.js';
 import { createDbEnv, text, TINY } from '../../engine/db-fixture.js';
 import { createFile } from '../../support/files.js';
 import { drive } from '../log/log-fixture.js';

@@ -1,10 +1,10 @@
 /** A running follower whose target is replaced by another place, and comes back. */
 
 import { expect, it } from 'vitest';
-import { openDb } from '../../../src/api/open.js';
 import { startFollower } from '../../../src/backup/log/follower.js';
 import { restoreWith } from '../../../src/backup/restore/restore-workdir.js';
-import { createSimEnv } from '../../../src/sim/env/sim-env.js';
+import { openDb } from '../../../src/library/embedded/open.js';
+import { createSimEnv } from '../../../src/tools/sim/env/sim-env.js';
 import { SMALL } from '../../crash/simulation.js';
 import { envOn, openOn, rowsOf } from '../backup-fixture.js';
 import { drive, MemoryStore, pass, ScriptedCluster } from './log-fixture.js';

@@ -16,7 +16,7 @@ import { IoError } from '../../../src/base/errors.js';
 import { MIB } from '../../../src/base/limits.js';
 import type { StoredObject } from '../../../src/base/object-store.js';
 import { Prng } from '../../../src/base/prng.js';
-import { createSimEnv } from '../../../src/sim/env/sim-env.js';
+import { createSimEnv } from '../../../src/tools/sim/env/sim-env.js';
 import { clusterRecord, DOWN, drive, MemoryStore, ScriptedCluster } from './log-fixture.js';
 
 const NOT_COVERED = { code: 'NOKV_NOT_FOUND' };

@@ -3,8 +3,8 @@
 import { expect, it } from 'vitest';
 import { notedDatabase, OriginNote } from '../../../src/backup/history/origin.js';
 import { restoreWith } from '../../../src/backup/restore/restore-workdir.js';
-import { openDatabaseStore } from '../../../src/node/redis/redis-store.js';
-import { MemFs } from '../../../src/sim/env/mem-fs.js';
+import { openDatabaseStore } from '../../../src/server/redis/redis-store.js';
+import { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
 import { SMALL } from '../../crash/simulation.js';
 import { BACKUPS, envOn, openOn } from '../backup-fixture.js';
 import { drive } from './log-fixture.js';

@@ -9,7 +9,7 @@ import { IoError, LockedError, NokvError } from '../../../src/base/errors.js';
 import type { ObjectStore, StoredObject, TargetLock } from '../../../src/base/object-store.js';
 import { sumOfTotals } from '../../../src/engine/digest/backup-digest.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
-import type { SimClock } from '../../../src/sim/env/sim-clock.js';
+import type { SimClock } from '../../../src/tools/sim/env/sim-clock.js';
 
 /** Advances the clock until `work` has settled. Most work needs only turns of the event loop, so those come first. */
 export async function drive<T>(clock: SimClock, work: Promise<T>): Promise<T> {

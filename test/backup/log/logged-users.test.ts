@@ -1,8 +1,6 @@
 /** The users of a workdir in the change log. */
 
 import { describe, expect, it, vi } from 'vitest';
-import { openBytes } from '../../../src/api/open-bytes.js';
-import { EMPTY_CATALOG } from '../../../src/auth/catalog.js';
 import { backupToStore } from '../../../src/backup/create-backup.js';
 import { CHUNK_BYTES_MAX } from '../../../src/backup/log/chain-writer.js';
 import type { ChangeBatch } from '../../../src/backup/log/change-source.js';
@@ -13,16 +11,18 @@ import { planRestoreAt } from '../../../src/backup/log/restore-plan.js';
 import { restoreWith } from '../../../src/backup/restore/restore-workdir.js';
 import { openTarget } from '../../../src/backup/target/target.js';
 import { verifyWith } from '../../../src/backup/verify-backups.js';
+import { SYSTEM_FAMILY } from '../../../src/base/arguments/families.js';
+import { EMPTY_CATALOG } from '../../../src/base/auth/catalog.js';
 import { NokvError } from '../../../src/base/errors.js';
 import { MIB } from '../../../src/base/limits.js';
 import { CATALOG_KEY } from '../../../src/base/rows/catalog-key.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
-import { WorkdirUsers } from '../../../src/node/access/workdir-users.js';
-import { openDatabaseStore } from '../../../src/node/redis/redis-store.js';
-import { SYSTEM_FAMILY } from '../../../src/requests/families.js';
-import type { MemFs } from '../../../src/sim/env/mem-fs.js';
+import { openBytes } from '../../../src/library/embedded/open-bytes.js';
+import { WorkdirUsers } from '../../../src/server/access/workdir-users.js';
+import { openDatabaseStore } from '../../../src/server/redis/redis-store.js';
+import type { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
 import { createDbEnv, TINY } from '../../engine/db-fixture.js';
-import { LocalMachine } from '../../members/local-machine.js';
+import { LocalMachine } from '../../library/multi-process/local-machine.js';
 import { BACKUPS } from '../backup-fixture.js';
 import { drive, pass } from './log-fixture.js';
 

@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { BATCH_BYTES, type ChangeSource } from '../../../src/backup/log/change-source.js';
 import { type LogFollower, startFollower } from '../../../src/backup/log/follower.js';
 import { verifyLog } from '../../../src/backup/verify-backups.js';
-import { createSimEnv } from '../../../src/sim/env/sim-env.js';
+import { createSimEnv } from '../../../src/tools/sim/env/sim-env.js';
 import { DOWN, drive, MemoryStore, pass, ScriptedCluster } from './log-fixture.js';
 
 function world(intervalMs: number | undefined) {

@@ -4,8 +4,6 @@
  */
 
 import { describe, expect, it } from 'vitest';
-import type { ByteDb } from '../../../src/api/db.js';
-import { openBytes } from '../../../src/api/open-bytes.js';
 import { type Chain, openChains } from '../../../src/backup/log/chain.js';
 import {
   type ClosedChunk,
@@ -21,13 +19,15 @@ import { ByteWriter } from '../../../src/base/bytes/byte-writer.js';
 import type { Watch } from '../../../src/base/rows/change.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
-import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
-import type { MemFs } from '../../../src/sim/env/mem-fs.js';
-import type { PendingSync } from '../../../src/sim/env/mem-operation.js';
-import { SimClock } from '../../../src/sim/env/sim-clock.js';
+import type { ByteDb } from '../../../src/library/embedded/db.js';
+import { openBytes } from '../../../src/library/embedded/open-bytes.js';
+import { LOSE_UNSYNCED } from '../../../src/tools/sim/env/mem-crash.js';
+import type { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
+import type { PendingSync } from '../../../src/tools/sim/env/mem-operation.js';
+import { SimClock } from '../../../src/tools/sim/env/sim-clock.js';
 import { createDbEnv, text, TINY } from '../../engine/db-fixture.js';
 import { shown } from '../../engine/watch/watch-fixture.js';
-import { LocalMachine } from '../../members/local-machine.js';
+import { LocalMachine } from '../../library/multi-process/local-machine.js';
 
 const TARGET = '/backups';
 const rowsOf = (db: ByteDb) => Array.from(db.scan(), ({ key, value }) => `${text(key)}=${text(value)}`);

@@ -3,9 +3,9 @@
 import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { openDb } from '../../../src/api/open.js';
 import { restoreWith } from '../../../src/backup/restore/restore-workdir.js';
-import { repairWorkdir } from '../../../src/transfer/salvage.js';
+import { openDb } from '../../../src/library/embedded/open.js';
+import { repairWorkdir } from '../../../src/library/embedded/salvage.js';
 import { realDisk } from '../../env/real-disk.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
 

@@ -4,12 +4,12 @@
  */
 
 import { expect, it } from 'vitest';
-import { openDb } from '../../../src/api/open.js';
 import { restoreWith } from '../../../src/backup/restore/restore-workdir.js';
-import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
-import type { MemFs } from '../../../src/sim/env/mem-fs.js';
-import { SimClock } from '../../../src/sim/env/sim-clock.js';
-import type { SimEnv } from '../../../src/sim/env/sim-env.js';
+import { openDb } from '../../../src/library/embedded/open.js';
+import { LOSE_UNSYNCED } from '../../../src/tools/sim/env/mem-crash.js';
+import type { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
+import { SimClock } from '../../../src/tools/sim/env/sim-clock.js';
+import type { SimEnv } from '../../../src/tools/sim/env/sim-env.js';
 import { createDbEnv, TINY } from '../../engine/db-fixture.js';
 import { drive } from './log-fixture.js';
 

@@ -1,16 +1,16 @@
 /** A watch and a follower pause, something makes the sequence numbers jump, and both resume. */
 
 import { describe, expect, it } from 'vitest';
-import { type Db, openDb } from '../../../src/api/open.js';
 import { restoreWith } from '../../../src/backup/restore/restore-workdir.js';
 import { replaceTextSteps } from '../../../src/base/files/replace-file.js';
 import { runBlocking } from '../../../src/base/files/sync-steps.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { type ChangeIndex, decodeIndex, encodeIndex } from '../../../src/engine/watch/index-file.js';
-import type { Fault } from '../../../src/sim/env/mem-faults.js';
-import type { MemFs } from '../../../src/sim/env/mem-fs.js';
-import { SimClock } from '../../../src/sim/env/sim-clock.js';
-import type { SimEnv } from '../../../src/sim/env/sim-env.js';
+import { type Db, openDb } from '../../../src/library/embedded/open.js';
+import type { Fault } from '../../../src/tools/sim/env/mem-faults.js';
+import type { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
+import { SimClock } from '../../../src/tools/sim/env/sim-clock.js';
+import type { SimEnv } from '../../../src/tools/sim/env/sim-env.js';
 import { createDbEnv, text, TINY } from '../../engine/db-fixture.js';
 import { shown, take } from '../../engine/watch/watch-fixture.js';
 import { drive } from './log-fixture.js';

@@ -9,7 +9,7 @@ import { crc32Of } from '../../../src/base/bytes/crc32.js';
 import { MIB } from '../../../src/base/limits.js';
 import type { ObjectStore } from '../../../src/base/object-store.js';
 import { Prng } from '../../../src/base/prng.js';
-import { SIM_KEY } from '../../../src/sim/world/encryption.js';
+import { SIM_KEY } from '../../../src/tools/sim/world/encryption.js';
 import { createFile, replaceFile } from '../../support/files.js';
 import { BACKUPS, envOn } from '../backup-fixture.js';
 

@@ -1,7 +1,6 @@
 /** The keys of a backup target: wrong ones, changed ones, and key files that are lost, delayed or foreign. */
 
 import { describe, expect, it } from 'vitest';
-import { openDb } from '../../../src/api/open.js';
 import { changeKeyWith } from '../../../src/backup/change-key.js';
 import { describeWith, listWith } from '../../../src/backup/list-backups.js';
 import { chainIds } from '../../../src/backup/log/chain.js';
@@ -12,8 +11,9 @@ import { ForwardingStore } from '../../../src/backup/target/forwarding-store.js'
 import { claimTarget, locationOf, openTarget } from '../../../src/backup/target/target.js';
 import { verifyWith } from '../../../src/backup/verify-backups.js';
 import { NokvError } from '../../../src/base/errors.js';
-import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
-import type { MemFs } from '../../../src/sim/env/mem-fs.js';
+import { openDb } from '../../../src/library/embedded/open.js';
+import { LOSE_UNSYNCED } from '../../../src/tools/sim/env/mem-crash.js';
+import type { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
 import { SMALL } from '../../crash/simulation.js';
 import { filesBelow, flip } from '../../engine/db-fixture.js';
 import { createFile, replaceFile } from '../../support/files.js';

@@ -14,7 +14,7 @@ import type { SecretKey } from '../../../src/base/encryption-keys/key-types.js';
 import { checkMayCreatePlain, keysOf, withKeys } from '../../../src/base/encryption-keys/keys.js';
 import { checksumLine } from '../../../src/base/files/checksum-line.js';
 import { findSecrets, hideSecrets, redact } from '../../../src/base/text/secrets.js';
-import { createSimEnv } from '../../../src/sim/env/sim-env.js';
+import { createSimEnv } from '../../../src/tools/sim/env/sim-env.js';
 
 const bytesOf = (seed: number): Buffer => Buffer.from(Array.from({ length: 32 }, (_, i) => 200 - i + seed));
 const BYTES = bytesOf(0);

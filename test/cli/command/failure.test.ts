@@ -4,8 +4,8 @@ import { expect, it } from 'vitest';
 import { IoError, NokvError } from '../../../src/base/errors.js';
 import { failureOf } from '../../../src/cli/command/failure.js';
 import { failureText } from '../../../src/cli/command/message-text.js';
-import { CallContext } from '../../../src/client/routing/call-context.js';
-import { SimClock } from '../../../src/sim/env/sim-clock.js';
+import { CallContext } from '../../../src/library/client/routing/call-context.js';
+import { SimClock } from '../../../src/tools/sim/env/sim-clock.js';
 
 it('a write in doubt fails with one statement', () => {
   const refusal = new NokvError('NOKV_NOT_LEADER', 'Cannot answer: the region has no leader');

@@ -3,7 +3,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { readSecretFile } from '../../../src/config/secret-file.js';
+import { readSecretFile } from '../../../src/cluster/config/secret-file.js';
 import { shellHome } from '../../commands/support/in-shell.js';
 import { RUN_JS, runNode } from '../../commands/support/spawn.js';
 

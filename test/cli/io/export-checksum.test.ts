@@ -7,7 +7,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { checkExport, commitExport } from '../../../src/cli/io/export-checksum.js';
 import { openSource } from '../../../src/cli/io/source.js';
 import { OutputFile } from '../../../src/env/output-file.js';
-import { canonicalLines } from '../../../src/transfer/lines/canonical-lines.js';
+import { canonicalLines } from '../../../src/tools/json-lines/canonical-lines.js';
 import { suiteDirectory } from '../../env/temp-directory.js';
 import { hasLinux, hasPosix } from '../../support/requires.js';
 

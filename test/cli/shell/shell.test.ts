@@ -8,12 +8,12 @@ import { completeLine } from '../../../src/cli/shell/completion.js';
 import { ShellHistory, withoutSecrets } from '../../../src/cli/shell/history.js';
 import { CommandStopped, promptForCommands, type PromptHost } from '../../../src/cli/shell/prompt.js';
 import { runScript } from '../../../src/cli/shell/script.js';
+import { openShellStore } from '../../../src/cli/shell/shell-store.js';
 import { Shell, type ShellSettings } from '../../../src/cli/shell/shell.js';
 import { wordsOf } from '../../../src/cli/shell/words.js';
 import { Db } from '../../../src/engine/db.js';
 import { HAS_SIGNALS } from '../../../src/env/platform/processes.js';
 import { open } from '../../../src/index.js';
-import { openShellStore } from '../../../src/transfer/rows/shell-store.js';
 import { textIn } from '../../commands/support/stream-text.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
 

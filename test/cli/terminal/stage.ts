@@ -3,10 +3,10 @@
 import { randomBytes } from 'node:crypto';
 import { cpSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { EMPTY_CATALOG } from '../../../src/auth/catalog.js';
-import { encodePlan } from '../../../src/client/admin/recover/plan-file.js';
-import { writeUsersFile } from '../../../src/config/users-file.js';
+import { EMPTY_CATALOG } from '../../../src/base/auth/catalog.js';
+import { writeUsersFile } from '../../../src/cluster/config/users-file.js';
 import { open } from '../../../src/index.js';
+import { encodePlan } from '../../../src/library/client/admin/recover/plan-file.js';
 import { nokv } from '../../commands/support/in-thread.js';
 import { NokvProcess } from '../../commands/support/nokv-process.js';
 import { outputOf } from '../../commands/support/spawn.js';

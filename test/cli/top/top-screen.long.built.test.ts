@@ -3,7 +3,7 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { startMetricsServer } from '../../../src/metrics/metrics-server.js';
+import { startMetricsServer } from '../../../src/env/metrics/metrics-server.js';
 import { cleanEnv, RUN_JS } from '../../commands/support/spawn.js';
 import { freePort } from '../../support/ports.js';
 import { hasLinux, hasProgram } from '../../support/requires.js';

@@ -4,11 +4,11 @@ import { clusterView } from '../../../src/cli/top/cluster-view.js';
 import { processView } from '../../../src/cli/top/process-view.js';
 import { readings } from '../../../src/cli/top/readings.js';
 import { graphLines } from '../../../src/cli/top/view.js';
-import { clusterSurvey } from '../../../src/diagnose/cluster-survey.js';
-import { p99Ms } from '../../../src/metrics/stats-fields.js';
-import { NO_TRAFFIC } from '../../../src/rpc/messages/status.js';
-import { leaderStatus, regionStatus, statusesOf } from '../../client/admin/node-statuses.js';
+import { NO_TRAFFIC } from '../../../src/cluster/rpc/messages/status.js';
+import { p99Ms } from '../../../src/env/metrics/stats-fields.js';
+import { clusterSurvey } from '../../../src/tools/diagnose/cluster-survey.js';
 import { openSim, reopen, TINY } from '../../engine/db-fixture.js';
+import { leaderStatus, regionStatus, statusesOf } from '../../library/client/admin/node-statuses.js';
 
 describe('the views of nokv top', () => {
   it('give the rates of one interval, also across a restart', async () => {

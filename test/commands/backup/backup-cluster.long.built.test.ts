@@ -2,7 +2,7 @@
 
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { connect } from '../../../src/client/index.js';
+import { connect } from '../../../src/library/client/index.js';
 import { suiteDirectory } from '../../env/temp-directory.js';
 import { startSmallCluster } from '../support/small-cluster.js';
 import { nokv } from '../support/spawn.js';

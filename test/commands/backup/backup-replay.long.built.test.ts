@@ -3,8 +3,8 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { connect } from '../../../src/client/index.js';
 import { open } from '../../../src/index.js';
+import { connect } from '../../../src/library/client/index.js';
 import { BUCKET, CREDENTIALS, startS3Server } from '../../env/s3/s3-server.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
 import { hasS3Server } from '../../support/requires.js';

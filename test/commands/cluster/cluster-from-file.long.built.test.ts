@@ -3,7 +3,7 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { goForm } from '../../config/go-form.js';
+import { goForm } from '../../cluster/config/go-form.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
 import { freePorts } from '../../support/ports.js';
 import { nokv, outputOf } from '../support/spawn.js';

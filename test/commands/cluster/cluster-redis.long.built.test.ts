@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { Redis as IoRedis } from 'ioredis';
 import { createClient } from 'redis';
 import { beforeAll, expect, it, onTestFinished } from 'vitest';
-import type { Topology } from '../../../src/config/topology.js';
+import type { Topology } from '../../../src/cluster/config/topology.js';
 import { suiteDirectory } from '../../env/temp-directory.js';
 import { freePorts } from '../../support/ports.js';
 import { nokv, nokvData } from '../support/in-thread.js';

@@ -3,7 +3,7 @@
 import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
+import { ClusterAdmin } from '../../../src/library/client/admin/cluster-admin.js';
 import { suiteDirectory } from '../../env/temp-directory.js';
 import { freePort, reserveClusterPorts } from '../../support/ports.js';
 import { nokv, nokvData, spawnOnce } from '../support/in-thread.js';

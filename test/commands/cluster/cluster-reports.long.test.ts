@@ -9,7 +9,7 @@ import Regions from '../../../src/commands/regions.js';
 import SstBuild from '../../../src/commands/sst/build.js';
 import SstIngest from '../../../src/commands/sst/ingest.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
-import { startThreeStores } from '../../node/loopback-stores.js';
+import { startThreeStores } from '../../server/loopback-stores.js';
 import { freePorts } from '../../support/ports.js';
 import { runInProcess, type Runnable } from '../support/in-process.js';
 

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { sharedSecretOf } from '../../../src/env/shared-secret.js';
 import { suiteDirectory } from '../../env/temp-directory.js';
-import { LoopbackStores } from '../../node/loopback-stores.js';
+import { LoopbackStores } from '../../server/loopback-stores.js';
 import { freePort } from '../../support/ports.js';
 import { nokvAsync, spawnOnce } from '../support/in-thread.js';
 import type { Run } from '../support/spawn.js';

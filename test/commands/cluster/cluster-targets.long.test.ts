@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { afterEach, expect, it, vi } from 'vitest';
 import ClusterHealth from '../../../src/commands/cluster/health.js';
 import Stats from '../../../src/commands/stats.js';
-import { Playground } from '../../../src/playground/playground.js';
+import { Playground } from '../../../src/tools/local-cluster/playground.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
-import { startThreeStores } from '../../node/loopback-stores.js';
+import { startThreeStores } from '../../server/loopback-stores.js';
 import { freePorts } from '../../support/ports.js';
 import { runInProcess } from '../support/in-process.js';
 

@@ -3,9 +3,9 @@
 import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, expect, it, vi } from 'vitest';
+import { newTopology, TOPOLOGY_NAME, writeTopology } from '../../../src/cluster/config/topology-file.js';
 import ClusterHealth from '../../../src/commands/cluster/health.js';
 import ClusterStart from '../../../src/commands/cluster/start.js';
-import { newTopology, TOPOLOGY_NAME, writeTopology } from '../../../src/config/topology-file.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
 import { runInProcess } from '../support/in-process.js';
 

@@ -4,19 +4,19 @@ import { describe, expect, it } from 'vitest';
 import { shellWord } from '../../../src/base/text/shell-word.js';
 import { timestampOf } from '../../../src/base/time/timestamp.js';
 import { backupLines, diagnosisLines } from '../../../src/cli/doctor/diagnosis-text.js';
-import type { Statuses } from '../../../src/client/admin/cluster-status.js';
-import { backupStatusOf } from '../../../src/diagnose/checks/backup-status.js';
-import { diagnoseCluster } from '../../../src/diagnose/checks/cluster-checks.js';
-import type { Diagnosis } from '../../../src/diagnose/checks/diagnosis.js';
-import { diagnoseProcess } from '../../../src/diagnose/checks/process-checks.js';
-import { clusterSurvey, type ControlPlaneAnswer } from '../../../src/diagnose/cluster-survey.js';
-import { backupTexts } from '../../../src/pd/ui/format.js';
-import { alarmTexts } from '../../../src/rpc/messages/alarm-text.js';
-import type { ReportedOperator, StoresReport, StoreState } from '../../../src/rpc/messages/pd.js';
-import type { RegionStatus } from '../../../src/rpc/messages/status.js';
-import { RUN_MANUALLY } from '../../../src/sim/env/sim-executor.js';
-import { leaderStatus, regionStatus, statusesOf } from '../../client/admin/node-statuses.js';
+import { backupTexts } from '../../../src/cluster/pd/ui/format.js';
+import { alarmTexts } from '../../../src/cluster/rpc/messages/alarm-text.js';
+import type { ReportedOperator, StoresReport, StoreState } from '../../../src/cluster/rpc/messages/pd.js';
+import type { RegionStatus } from '../../../src/cluster/rpc/messages/status.js';
+import type { Statuses } from '../../../src/library/client/admin/cluster-status.js';
+import { backupStatusOf } from '../../../src/tools/diagnose/checks/backup-status.js';
+import { diagnoseCluster } from '../../../src/tools/diagnose/checks/cluster-checks.js';
+import type { Diagnosis } from '../../../src/tools/diagnose/checks/diagnosis.js';
+import { diagnoseProcess } from '../../../src/tools/diagnose/checks/process-checks.js';
+import { clusterSurvey, type ControlPlaneAnswer } from '../../../src/tools/diagnose/cluster-survey.js';
+import { RUN_MANUALLY } from '../../../src/tools/sim/env/sim-executor.js';
 import { type OpenedDb, openSim, TINY } from '../../engine/db-fixture.js';
+import { leaderStatus, regionStatus, statusesOf } from '../../library/client/admin/node-statuses.js';
 
 describe('diagnoseProcess', () => {
   function found({ db, env }: OpenedDb, more: object = {}, healthProblem = ''): string[] {

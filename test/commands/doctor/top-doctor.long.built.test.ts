@@ -1,7 +1,7 @@
 /** nokv top and nokv doctor against servers that run. */
 
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { startMetricsServer } from '../../../src/metrics/metrics-server.js';
+import { startMetricsServer } from '../../../src/env/metrics/metrics-server.js';
 import { shellHome } from '../support/in-shell.js';
 import { startSmallCluster } from '../support/small-cluster.js';
 

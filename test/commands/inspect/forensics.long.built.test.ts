@@ -2,8 +2,8 @@ import { cpSync, existsSync, readdirSync, readFileSync, rmSync, statSync, unlink
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { crc32 } from '../../../src/base/bytes/crc32.js';
+import { LOG_HEADER_BYTES } from '../../../src/base/record-log/record-log.js';
 import { open } from '../../../src/index.js';
-import { LOG_HEADER_BYTES } from '../../../src/log/record-log.js';
 import { suiteDirectory } from '../../env/temp-directory.js';
 import { type DataCase, runDataDriven } from '../../support/datadriven.js';
 import { nokv, spawnOnce } from '../support/in-thread.js';

@@ -4,6 +4,7 @@ import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'no
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { crc32 } from '../../../src/base/bytes/crc32.js';
+import { LOG_HEADER_BYTES } from '../../../src/base/record-log/record-log.js';
 import { fold } from '../../../src/cli/format/fold.js';
 import Check from '../../../src/commands/check.js';
 import Compact from '../../../src/commands/compact.js';
@@ -22,9 +23,8 @@ import Stats from '../../../src/commands/stats.js';
 import VlogGc from '../../../src/commands/vlog/gc.js';
 import Vlog from '../../../src/commands/vlog/index.js';
 import WalDump from '../../../src/commands/wal/dump.js';
-import { COUNTED_ENTRIES_MAX } from '../../../src/diagnose/inspect/workdir-overview.js';
 import { open } from '../../../src/index.js';
-import { LOG_HEADER_BYTES } from '../../../src/log/record-log.js';
+import { COUNTED_ENTRIES_MAX } from '../../../src/tools/diagnose/inspect/workdir-overview.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
 import { type Answer, runInProcess, type Runnable } from '../support/in-process.js';
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import type { ClusterNode } from '../../../src/node/store/node.js';
-import { startThreeStores } from '../../node/loopback-stores.js';
+import type { ClusterNode } from '../../../src/server/store/node.js';
+import { startThreeStores } from '../../server/loopback-stores.js';
 import { regionsCutAt } from '../../support/simulated-world.js';
 import { nokvAsync } from '../support/in-thread.js';
 import type { Run } from '../support/spawn.js';

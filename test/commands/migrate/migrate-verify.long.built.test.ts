@@ -2,8 +2,8 @@ import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { SYSTEM_FAMILY } from '../../../src/base/arguments/families.js';
 import { open } from '../../../src/index.js';
-import { SYSTEM_FAMILY } from '../../../src/requests/families.js';
 import { suiteDirectory } from '../../env/temp-directory.js';
 import { nokv } from '../support/in-thread.js';
 

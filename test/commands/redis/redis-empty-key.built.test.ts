@@ -2,11 +2,11 @@
 
 import { join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
-import { connect } from '../../../src/client/index.js';
+import { REPLICATED_SYSTEM_FAMILY, SYSTEM_FAMILY } from '../../../src/base/arguments/families.js';
 import { openDb } from '../../../src/engine/db.js';
 import { createNodeEnv } from '../../../src/env/node-env.js';
+import { connect } from '../../../src/library/client/index.js';
 import { EMPTY_KEY } from '../../../src/redis/backend/embedded/layout.js';
-import { REPLICATED_SYSTEM_FAMILY, SYSTEM_FAMILY } from '../../../src/requests/families.js';
 import { suiteDirectory } from '../../env/temp-directory.js';
 import { nokv, nokvAsync } from '../support/in-thread.js';
 import { startSmallCluster } from '../support/small-cluster.js';

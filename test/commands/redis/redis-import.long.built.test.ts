@@ -4,7 +4,7 @@ import { copyFileSync, existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { createNodeEnv } from '../../../src/env/node-env.js';
-import { openDatabaseStore } from '../../../src/node/redis/redis-store.js';
+import { openDatabaseStore } from '../../../src/server/redis/redis-store.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
 import { hasRedis, RedisProcess as RealRedis } from '../../redis/commands/redis-process.js';
 import { request } from '../../redis/gateway-fixture.js';

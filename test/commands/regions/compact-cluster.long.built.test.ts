@@ -1,5 +1,5 @@
 /**
- * The flags, the variables and the output of `nokv compact --cluster`. test/client/admin/compact.long.test.ts covers
+ * The flags, the variables and the output of `nokv compact --cluster`. test/library/client/admin/compact.long.test.ts covers
  * the work itself.
  */
 
@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { NokvError } from '../../../src/base/errors.js';
 import { clusterSummaryOf, failureOfStores, storeLines } from '../../../src/cli/reports/cluster-compaction.js';
-import type { StoreOutcome } from '../../../src/client/admin/compact.js';
+import type { StoreOutcome } from '../../../src/library/client/admin/compact.js';
 import { suiteDirectory } from '../../env/temp-directory.js';
 import { startSmallCluster } from '../support/small-cluster.js';
 import { nokvAsync, outputOf, type Variables } from '../support/spawn.js';

@@ -1,9 +1,9 @@
 import { expect, it, vi } from 'vitest';
 import Regions from '../../../src/commands/regions.js';
-import { metaOf } from '../../raftstore/region-meta.js';
+import { metaOf } from '../../cluster/raftstore/region-meta.js';
 import { runInProcess } from '../support/in-process.js';
 
-vi.mock('../../../src/diagnose/inspect/stored-regions.js', () => ({
+vi.mock('../../../src/tools/diagnose/inspect/stored-regions.js', () => ({
   readRegions: () => {
     const waiting = metaOf(2, '', '', { state: 'waiting' });
     const rows = [metaOf(1, '', 'f'), waiting, metaOf(3, 'm', ''), metaOf(4, 'f', 'm')];

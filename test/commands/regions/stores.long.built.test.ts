@@ -3,7 +3,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
-import type { Topology } from '../../../src/config/topology.js';
+import type { Topology } from '../../../src/cluster/config/topology.js';
 import { suiteDirectory } from '../../env/temp-directory.js';
 import { freePorts } from '../../support/ports.js';
 import { playgroundAt } from '../support/playground.js';

@@ -3,8 +3,8 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { connect } from '../../../src/client/index.js';
 import { open } from '../../../src/index.js';
+import { connect } from '../../../src/library/client/index.js';
 import { shellHome } from '../support/in-shell.js';
 import { exchange, RedisProcess } from '../support/redis-process.js';
 import { startSmallCluster } from '../support/small-cluster.js';

@@ -2,7 +2,7 @@
 
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { KeySet } from '../../../src/auth/permissions.js';
+import { KeySet } from '../../../src/base/auth/permissions.js';
 import Del from '../../../src/commands/del.js';
 import Export from '../../../src/commands/export.js';
 import Import from '../../../src/commands/import.js';
@@ -14,7 +14,7 @@ import RoleRevoke from '../../../src/commands/role/revoke.js';
 import Scan from '../../../src/commands/scan.js';
 import Shell from '../../../src/commands/shell.js';
 import { open } from '../../../src/index.js';
-import { prefixOfPath } from '../../../src/transfer/app-data/collections.js';
+import { prefixOfPath } from '../../../src/tools/decoded-rows/collections.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
 import { runInProcess, type Runnable } from '../support/in-process.js';
 

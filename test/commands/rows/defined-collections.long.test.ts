@@ -4,6 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { NokvError } from '../../../src/base/errors.js';
+import { openShellStore, type ShellPlace } from '../../../src/cli/shell/shell-store.js';
 import Collections from '../../../src/commands/collections.js';
 import Count from '../../../src/commands/count.js';
 import Del from '../../../src/commands/del.js';
@@ -18,13 +19,12 @@ import Put from '../../../src/commands/put.js';
 import Scan from '../../../src/commands/scan.js';
 import Shell from '../../../src/commands/shell.js';
 import Watch from '../../../src/commands/watch.js';
-import { markForRebuild } from '../../../src/indexes/tools/tools.js';
-import { plainCheckOf, withDefinition } from '../../../src/transfer/app-data/definitions.js';
-import { ImportWriter } from '../../../src/transfer/app-data/import-writer.js';
-import { RowCheck } from '../../../src/transfer/app-data/row-check.js';
-import { ImportPositionStore } from '../../../src/transfer/import-position.js';
-import { DbRows } from '../../../src/transfer/rows/db-rows.js';
-import { openShellStore, type ShellPlace } from '../../../src/transfer/rows/shell-store.js';
+import { markForRebuild } from '../../../src/library/indexes/tools/tools.js';
+import { plainCheckOf, withDefinition } from '../../../src/tools/decoded-rows/definitions.js';
+import { ImportPositionStore } from '../../../src/tools/import/import-position.js';
+import { ImportWriter } from '../../../src/tools/import/import-writer.js';
+import { RowCheck } from '../../../src/tools/import/row-check.js';
+import { DbRows } from '../../../src/tools/row-store/db-rows.js';
 import {
   CITY,
   defineUsers,
@@ -35,7 +35,7 @@ import {
   putUsers,
   storedKey,
   userAt,
-} from '../../indexes/fixture.js';
+} from '../../library/indexes/fixture.js';
 import { wrapMethod } from '../../support/patch.js';
 import { commandTarget, type Shape } from '../support/command-target.js';
 import { type Answer, runInProcess, type Runnable } from '../support/in-process.js';

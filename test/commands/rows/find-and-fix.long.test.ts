@@ -5,7 +5,6 @@
 
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import type { Database } from '../../../src/api/database.js';
 import Count from '../../../src/commands/count.js';
 import Del from '../../../src/commands/del.js';
 import IndexDrop from '../../../src/commands/index/drop.js';
@@ -17,8 +16,9 @@ import Top from '../../../src/commands/top.js';
 import Undo from '../../../src/commands/undo.js';
 import Watch from '../../../src/commands/watch.js';
 import { open } from '../../../src/index.js';
-import { DefinedWriter } from '../../../src/transfer/app-data/defined-writer.js';
-import { EncodedView } from '../../../src/transfer/app-data/encoded-view.js';
+import type { Database } from '../../../src/library/types/database.js';
+import { DefinedWriter } from '../../../src/tools/decoded-rows/defined-writer.js';
+import { EncodedView } from '../../../src/tools/decoded-rows/encoded-view.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
 import { commandTarget, type Shape } from '../support/command-target.js';
 import { type Answer, type Runnable, runInProcess } from '../support/in-process.js';

@@ -6,11 +6,11 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { claimDirectory, emptyDirectory } from '../../../src/env/claimed-directory.js';
 import { createNodeEnv } from '../../../src/env/node-env.js';
 import { type Db, open } from '../../../src/index.js';
-import { KeyvNokv } from '../../../src/keyv/index.js';
-import { Level } from '../../../src/level/index.js';
-import { initWorkdir } from '../../../src/migrate/migrate-workdir.js';
+import { KeyvNokv } from '../../../src/library/keyv/index.js';
+import { Level } from '../../../src/library/level/index.js';
+import { initWorkdir } from '../../../src/tools/migrate/migrate-workdir.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
-import { MEMBER } from '../../migrate/standalone-db.js';
+import { MEMBER } from '../../tools/migrate/standalone-db.js';
 import { NokvProcess } from '../support/nokv-process.js';
 import { nokv, nokvData, outputOf } from '../support/spawn.js';
 

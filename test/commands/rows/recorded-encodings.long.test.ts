@@ -12,7 +12,7 @@ import Import from '../../../src/commands/import.js';
 import Put from '../../../src/commands/put.js';
 import Scan from '../../../src/commands/scan.js';
 import Shell from '../../../src/commands/shell.js';
-import { recordKeyOf } from '../../../src/encoding/encoding-record.js';
+import { recordKeyOf } from '../../../src/library/encoding/encoding-record.js';
 import { commandTarget, type Shape } from '../support/command-target.js';
 import { type Answer, runInProcess, type Runnable } from '../support/in-process.js';
 

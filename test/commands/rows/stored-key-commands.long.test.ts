@@ -3,10 +3,6 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import type { Database } from '../../../src/api/database.js';
-import { IngestMarks } from '../../../src/api/ingest/mark-ingested.js';
-import { openWorkdir } from '../../../src/api/open-workdir.js';
-import { connect } from '../../../src/client/index.js';
 import BackupCreate from '../../../src/commands/backup/create.js';
 import BackupRestore from '../../../src/commands/backup/restore.js';
 import Export from '../../../src/commands/export.js';
@@ -17,10 +13,14 @@ import SstIngest from '../../../src/commands/sst/ingest.js';
 import Undo from '../../../src/commands/undo.js';
 import { Db as EngineDb } from '../../../src/engine/db.js';
 import { open, openTableWriter } from '../../../src/index.js';
-import { DefinedImport } from '../../../src/transfer/defined/stored-key-import.js';
-import { importLines } from '../../../src/transfer/import.js';
-import { openRowsToWrite, type RowPlace } from '../../../src/transfer/rows/open-rows.js';
-import type { RowStore } from '../../../src/transfer/rows/row-store.js';
+import { connect } from '../../../src/library/client/index.js';
+import { IngestMarks } from '../../../src/library/embedded/ingest/mark-ingested.js';
+import { openWorkdir } from '../../../src/library/embedded/open-workdir.js';
+import type { Database } from '../../../src/library/types/database.js';
+import { importLines } from '../../../src/tools/import/import.js';
+import { DefinedImport } from '../../../src/tools/import/stored-key-import.js';
+import { openRowsToWrite, type RowPlace } from '../../../src/tools/row-store/open-rows.js';
+import type { RowStore } from '../../../src/tools/row-store/row-store.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
 import {
   aliasedUserAt as userAt,
@@ -34,8 +34,8 @@ import {
   putUsers,
   storedKey,
   type Users,
-} from '../../indexes/fixture.js';
-import { startThreeStores } from '../../node/loopback-stores.js';
+} from '../../library/indexes/fixture.js';
+import { startThreeStores } from '../../server/loopback-stores.js';
 import { text } from '../../support/utf8.js';
 import { runInProcess as run } from '../support/in-process.js';
 

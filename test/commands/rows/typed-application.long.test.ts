@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { NokvError } from '../../../src/base/errors.js';
 import { completeLine } from '../../../src/cli/shell/completion.js';
+import { openShellStore, type ShellPlace } from '../../../src/cli/shell/shell-store.js';
 import { Shell as Interpreter } from '../../../src/cli/shell/shell.js';
 import Count from '../../../src/commands/count.js';
 import Export from '../../../src/commands/export.js';
@@ -19,8 +20,7 @@ import IndexRebuild from '../../../src/commands/index/rebuild.js';
 import Put from '../../../src/commands/put.js';
 import Scan from '../../../src/commands/scan.js';
 import Shell from '../../../src/commands/shell.js';
-import { DbRows } from '../../../src/transfer/rows/db-rows.js';
-import { openShellStore, type ShellPlace } from '../../../src/transfer/rows/shell-store.js';
+import { DbRows } from '../../../src/tools/row-store/db-rows.js';
 import { commandTarget, type Shape } from '../support/command-target.js';
 import { type Answer, runInProcess, type Runnable } from '../support/in-process.js';
 

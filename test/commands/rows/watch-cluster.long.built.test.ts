@@ -2,7 +2,7 @@
 
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
-import { type ClusterClient, connect } from '../../../src/client/index.js';
+import { type ClusterClient, connect } from '../../../src/library/client/index.js';
 import { suiteDirectory } from '../../env/temp-directory.js';
 import { text } from '../../support/utf8.js';
 import { NokvProcess } from '../support/nokv-process.js';

@@ -2,8 +2,8 @@
 
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
-import { connect } from '../../../src/client/index.js';
+import { ClusterAdmin } from '../../../src/library/client/admin/cluster-admin.js';
+import { connect } from '../../../src/library/client/index.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
 import { freePorts } from '../../support/ports.js';
 import { NokvProcess } from '../support/nokv-process.js';

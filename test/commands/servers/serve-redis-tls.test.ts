@@ -9,11 +9,11 @@ import { temporaryDirectory } from '../../env/temp-directory.js';
 import { runInProcess } from '../support/in-process.js';
 
 // Every node has TLS, and a start that passes the check ends before it opens the workdir.
-vi.mock(import('../../../src/config/tls-files.js'), async (original) => ({
+vi.mock(import('../../../src/cluster/config/tls-files.js'), async (original) => ({
   ...(await original()),
   tlsOf: () => ({ tls: { cert: new Uint8Array(0), key: new Uint8Array(0), ca: new Uint8Array(0) } }),
 }));
-vi.mock(import('../../../src/node/store/node.js'), async (original) => ({
+vi.mock(import('../../../src/server/store/node.js'), async (original) => ({
   ...(await original()),
   startNode: () => Promise.reject(new NokvError('NOKV_INVALID', 'passed the check')),
 }));

@@ -2,11 +2,11 @@
 
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
-import type { Database } from '../../../src/api/database.js';
-import { connect } from '../../../src/client/index.js';
 import { open } from '../../../src/index.js';
+import { connect } from '../../../src/library/client/index.js';
+import type { Database } from '../../../src/library/types/database.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
-import { LoopbackStores } from '../../node/loopback-stores.js';
+import { LoopbackStores } from '../../server/loopback-stores.js';
 
 export type Shape = 'a workdir' | 'a workdir with a member' | 'a cluster';
 

@@ -3,7 +3,7 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll } from 'vitest';
-import { newTopology, TOPOLOGY_NAME, writeTopology } from '../../../src/config/topology-file.js';
+import { newTopology, TOPOLOGY_NAME, writeTopology } from '../../../src/cluster/config/topology-file.js';
 import { freePorts } from '../../support/ports.js';
 import { nokv, nokvData } from './in-thread.js';
 

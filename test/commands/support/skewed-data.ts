@@ -5,7 +5,7 @@
 
 import { KIB } from '../../../src/base/limits.js';
 import { Prng } from '../../../src/base/prng.js';
-import { prefixOfRows } from '../../../src/transfer/app-data/collections.js';
+import { prefixOfRows } from '../../../src/tools/decoded-rows/collections.js';
 
 interface Rows {
   batch(writes: readonly Write[]): Promise<unknown>;

@@ -3,9 +3,9 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import type { Database } from '../../../src/api/database.js';
 import Import from '../../../src/commands/import.js';
-import { CollectionKeys } from '../../../src/indexes/collection-keys.js';
+import { CollectionKeys } from '../../../src/library/indexes/collection-keys.js';
+import type { Database } from '../../../src/library/types/database.js';
 import { wrapMethod } from '../../support/patch.js';
 import { commandTarget, type Shape } from '../support/command-target.js';
 import { runInProcess } from '../support/in-process.js';

@@ -3,9 +3,9 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, it, vi } from 'vitest';
+import { readPasswordFile, readSecretFile } from '../../../src/cluster/config/secret-file.js';
 import Export from '../../../src/commands/export.js';
 import Import from '../../../src/commands/import.js';
-import { readPasswordFile, readSecretFile } from '../../../src/config/secret-file.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
 import { runInProcess } from '../support/in-process.js';
 

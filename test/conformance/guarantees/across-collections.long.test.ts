@@ -1,7 +1,7 @@
 /** The guarantees of the transactions and batches of a database that span several collections. */
 
 import { expect } from 'vitest';
-import { STEP_ROWS } from '../../../src/indexes/maintenance/steps.js';
+import { STEP_ROWS } from '../../../src/library/indexes/maintenance/steps.js';
 import {
   contentOf,
   fill,

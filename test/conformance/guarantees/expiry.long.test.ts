@@ -1,7 +1,7 @@
 /** The section "Expiry" of docs/reference/guarantees.md. */
 
 import { describe, expect, onTestFinished } from 'vitest';
-import { MachineClock } from '../../../src/sim/world/machine-clock.js';
+import { MachineClock } from '../../../src/tools/sim/world/machine-clock.js';
 import { wrapMethod } from '../../support/patch.js';
 import { BEFORE_STALL_MS, STALL_MS } from '../forms.js';
 import {

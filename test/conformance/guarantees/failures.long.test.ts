@@ -6,7 +6,7 @@
 import { describe, expect, vi } from 'vitest';
 import { BATCH_BYTES_MAX, MIB } from '../../../src/base/limits.js';
 import { WriteSet } from '../../../src/engine/txn/write-set.js';
-import { inDoubt, refusal } from '../../client/support/intercept.js';
+import { inDoubt, refusal } from '../../library/client/support/intercept.js';
 import { rejectionOf } from '../../support/outcomes.js';
 import {
   asCluster,

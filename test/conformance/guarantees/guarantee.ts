@@ -2,12 +2,17 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import type { Database, DatabaseCollection, DefinedCollection, DefinedTransaction } from '../../../src/api/database.js';
-import type { Db } from '../../../src/api/open.js';
 import type { NokvError } from '../../../src/base/errors.js';
+import { PD_REGION } from '../../../src/cluster/rpc/pd-region.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
-import { PD_REGION } from '../../../src/rpc/pd-region.js';
-import { intercept } from '../../client/support/intercept.js';
+import type { Db } from '../../../src/library/embedded/open.js';
+import type {
+  Database,
+  DatabaseCollection,
+  DefinedCollection,
+  DefinedTransaction,
+} from '../../../src/library/types/database.js';
+import { intercept } from '../../library/client/support/intercept.js';
 import { IS_FULL } from '../../support/depth.js';
 import { expectNothingPlain } from '../../support/encryption.js';
 import { wrapMethod } from '../../support/patch.js';

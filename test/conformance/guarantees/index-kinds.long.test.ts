@@ -1,8 +1,8 @@
 /** A row and all its entries change and expire together, also in an index with `ignoreCase`, `each` and `sparse`. */
 
 import { expect } from 'vitest';
-import type { DefinedCollection } from '../../../src/api/database.js';
-import { ALIASES } from '../../indexes/fixture.js';
+import type { DefinedCollection } from '../../../src/library/types/database.js';
+import { ALIASES } from '../../library/indexes/fixture.js';
 import { endOf, guaranteeUnless, type Program } from './guarantee.js';
 
 const guarantee = guaranteeUnless('has no indexes');

@@ -2,10 +2,10 @@
 
 import { describe, expect, vi } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
-import { ReadSet } from '../../../src/client/txn/read-set.js';
+import { UNCHANGED_BYTES_MAX } from '../../../src/cluster/rpc/messages/kv.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
-import { UNCHANGED_BYTES_MAX } from '../../../src/rpc/messages/kv.js';
-import { SeedHooks } from '../../../src/sim/hooks.js';
+import { ReadSet } from '../../../src/library/client/txn/read-set.js';
+import { SeedHooks } from '../../../src/tools/sim/hooks.js';
 import {
   asDb,
   asPlain,

@@ -2,7 +2,7 @@
 
 import { describe, expect } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
-import { STEP_ROWS } from '../../../src/indexes/maintenance/steps.js';
+import { STEP_ROWS } from '../../../src/library/indexes/maintenance/steps.js';
 import { repetitions } from '../../support/depth.js';
 import { STORED } from '../forms.js';
 import {

@@ -3,8 +3,8 @@
 import * as crypto from 'node:crypto';
 import * as timers from 'node:timers/promises';
 import { expect, it } from 'vitest';
-import type { DatabaseTransaction } from '../../../src/api/database.js';
-import { openDb } from '../../../src/api/open.js';
+import { openDb } from '../../../src/library/embedded/open.js';
+import type { DatabaseTransaction } from '../../../src/library/types/database.js';
 import { createDbEnv, WORKDIR } from '../../engine/db-fixture.js';
 import { loadRecipe } from './recipe.js';
 

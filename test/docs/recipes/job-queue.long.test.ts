@@ -2,9 +2,9 @@
 
 import { runInThisContext } from 'node:vm';
 import { describe, expect, it, vi } from 'vitest';
-import type { Database, DatabaseTransaction, DefinedCollection } from '../../../src/api/database.js';
+import type { Database, DatabaseTransaction, DefinedCollection } from '../../../src/library/types/database.js';
 import { ClusterForm, startClusterForm, startEmbedded } from '../../conformance/forms.js';
-import { type Form, storedKey } from '../../indexes/fixture.js';
+import { type Form, storedKey } from '../../library/indexes/fixture.js';
 import { blocksOf } from '../markdown.js';
 import { loadRecipe } from './recipe.js';
 

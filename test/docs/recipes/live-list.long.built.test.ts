@@ -6,11 +6,11 @@ import { createRequire } from 'node:module';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import type { Database, DefinedCollection } from '../../../src/api/database.js';
+import type { Database, DefinedCollection } from '../../../src/library/types/database.js';
+import { hasChromium, sees, useChromium, visit } from '../../cli/data-browser/chromium.js';
 import { startSmallCluster } from '../../commands/support/small-cluster.js';
 import { nokvAsync, outputOf, ROOT } from '../../commands/support/spawn.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
-import { hasChromium, sees, useChromium, visit } from '../../ui/chromium.js';
 import { loadRecipe } from './recipe.js';
 
 interface Recipe {

@@ -2,8 +2,8 @@
 
 import { runInThisContext } from 'node:vm';
 import { transformSync } from 'esbuild';
-import type { Database } from '../../../src/api/database.js';
 import { NokvError } from '../../../src/base/errors.js';
+import type { Database } from '../../../src/library/types/database.js';
 import { blocksOf } from '../markdown.js';
 
 export interface Surroundings {

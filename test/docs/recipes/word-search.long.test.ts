@@ -1,9 +1,9 @@
 /** Runs the search by words of the docs in each form. One program writes, and another one searches. */
 
 import { describe, expect, it } from 'vitest';
-import type { Database, DefinedCollection } from '../../../src/api/database.js';
+import type { Database, DefinedCollection } from '../../../src/library/types/database.js';
 import { startClusterForm, startEmbedded } from '../../conformance/forms.js';
-import { type Form, storedKey } from '../../indexes/fixture.js';
+import { type Form, storedKey } from '../../library/indexes/fixture.js';
 import { loadRecipe } from './recipe.js';
 
 interface Recipe {

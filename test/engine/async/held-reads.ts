@@ -1,7 +1,7 @@
 /** Holds the asynchronous reads of a simulated disk until a test lets them finish. */
 
 import type { DiskReads } from '../../../src/engine/async/disk-reads.js';
-import type { MemFs } from '../../../src/sim/env/mem-fs.js';
+import type { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
 
 /** Resolves when all pending microtasks have run. */
 export const nextTurn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));

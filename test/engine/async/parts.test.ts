@@ -3,7 +3,7 @@ import { MIB } from '../../../src/base/limits.js';
 import { LOOKUP, REQUEST, SCAN } from '../../../src/engine/async/async-read.js';
 import { DiskReads, FETCHED_BYTES_MAX } from '../../../src/engine/async/disk-reads.js';
 import { FetchBudget } from '../../../src/engine/async/fetch-budget.js';
-import { createSimEnv } from '../../../src/sim/env/sim-env.js';
+import { createSimEnv } from '../../../src/tools/sim/env/sim-env.js';
 import { HeldReads, nextTurn } from './held-reads.js';
 
 /** A file behind the gate. The byte at each position is that position modulo 251. */

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { ClosedError, CorruptionError } from '../../../src/base/errors.js';
 import { openDb } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
-import { openTexts } from '../../api/fixture.js';
+import { openTexts } from '../../library/embedded/fixture.js';
 import { createDbEnv, filesOf, text, WORKDIR } from '../db-fixture.js';
 import { COLD, KEYS, keyOf, openCold, valueOf, VALUES } from './fixture.js';
 import { HeldReads, nextTurn } from './held-reads.js';

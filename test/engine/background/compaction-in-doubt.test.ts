@@ -1,7 +1,7 @@
 /** If it is unknown whether the manifest edit of a compaction is durable, close keeps the compaction's input tables. */
 
 import { expect, it } from 'vitest';
-import { MemFs } from '../../../src/sim/env/mem-fs.js';
+import { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
 import { openOn, SMALL } from '../../crash/simulation.js';
 import { repetitions } from '../../support/depth.js';
 

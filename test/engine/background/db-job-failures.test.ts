@@ -6,7 +6,7 @@ import { NokvError } from '../../../src/base/errors.js';
 import type { CompactionJob, FlushJob } from '../../../src/engine/compaction/job-spec.js';
 import { openDb } from '../../../src/engine/db.js';
 import { tableName } from '../../../src/engine/files/file-names.js';
-import type { FaultRule } from '../../../src/sim/env/mem-faults.js';
+import type { FaultRule } from '../../../src/tools/sim/env/mem-faults.js';
 import { overwrite } from '../../support/files.js';
 import { filesOf, type OpenedDb, openSim, reopen, rowsOf, TINY } from '../db-fixture.js';
 

@@ -1,13 +1,13 @@
 /** A full disk waives the five minutes for which the clock is doubted after an open. */
 
 import { describe, expect, it, vi } from 'vitest';
-import { openDb as openApi } from '../../../src/api/open.js';
 import { KIB, MIB } from '../../../src/base/limits.js';
 import { type Db, openDb } from '../../../src/engine/db.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
-import { MemFs } from '../../../src/sim/env/mem-fs.js';
-import { randomSteps } from '../../../src/sim/env/sim-executor.js';
-import { LocalMachine } from '../../members/local-machine.js';
+import { openDb as openApi } from '../../../src/library/embedded/open.js';
+import { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
+import { randomSteps } from '../../../src/tools/sim/env/sim-executor.js';
+import { LocalMachine } from '../../library/multi-process/local-machine.js';
 import { KEY } from '../../support/encryption.js';
 import { createDbEnv, type OpenedDb, openSim, reopen, UNCOMPRESSED, WORKDIR } from '../db-fixture.js';
 import { DAY, fill, HOUR, keyOf, MINUTE } from './reclaim-fixture.js';

@@ -1,8 +1,8 @@
 /** A new table that cannot be read back is discarded. No stored data is corrupt, so the work is repeated. */
 
 import { expect, it } from 'vitest';
+import { isTransient } from '../../../src/cluster/raftstore/fitness/write-stall.js';
 import { isUnreadable } from '../../../src/engine/compaction/salvage-job.js';
-import { isTransient } from '../../../src/raftstore/fitness/write-stall.js';
 import { filesOf, type OpenedDb, openSim, rowsOf, TINY } from '../db-fixture.js';
 
 /** Makes the reads of all tables that do not exist yet fail, and returns the function that ends the fault. */

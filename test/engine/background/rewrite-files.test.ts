@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { rewriteFiles } from '../../../src/engine/background/rewrite-files.js';
 import { type Db, openDb } from '../../../src/engine/db.js';
-import type { SimEnv } from '../../../src/sim/env/sim-env.js';
+import type { SimEnv } from '../../../src/tools/sim/env/sim-env.js';
 import { createDbEnv, text, WORKDIR } from '../db-fixture.js';
 import { diskOf } from '../golden/golden-disk.js';
 

@@ -3,8 +3,8 @@
 import { describe, expect, it } from 'vitest';
 import { KIB } from '../../../src/base/limits.js';
 import { Prng } from '../../../src/base/prng.js';
-import { diagnoseProcess } from '../../../src/diagnose/checks/process-checks.js';
-import { alarmTexts } from '../../../src/rpc/messages/alarm-text.js';
+import { alarmTexts } from '../../../src/cluster/rpc/messages/alarm-text.js';
+import { diagnoseProcess } from '../../../src/tools/diagnose/checks/process-checks.js';
 import { type OpenedDb, text } from '../db-fixture.js';
 import { openForTest } from '../open-for-test.js';
 

@@ -1,8 +1,8 @@
 /** The environment of a job under test: a simulated disk with a directory that starts empty. */
 
 import type { JobEnv } from '../../../src/base/env.js';
-import type { MemFs } from '../../../src/sim/env/mem-fs.js';
-import { createSimEnv } from '../../../src/sim/env/sim-env.js';
+import type { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
+import { createSimEnv } from '../../../src/tools/sim/env/sim-env.js';
 
 export interface JobTestEnv extends JobEnv {
   readonly fs: MemFs;

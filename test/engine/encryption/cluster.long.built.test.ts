@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { expect, it, onTestFinished } from 'vitest';
 import { Cluster, type Node } from '../../../scripts/lib/cluster.js';
-import { connect } from '../../../src/client/index.js';
+import { connect } from '../../../src/library/client/index.js';
 import { nokvAsync, outputOf, type Run } from '../../commands/support/spawn.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
 import { IS_FULL } from '../../support/depth.js';

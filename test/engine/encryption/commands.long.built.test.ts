@@ -6,8 +6,8 @@ import { describe, expect, it } from 'vitest';
 import type { SpaceReport } from '../../../src/engine/inspect/space-report.js';
 import { sumOfBytes } from '../../../src/engine/table-meta.js';
 import { open } from '../../../src/index.js';
-import { KeyvNokv } from '../../../src/keyv/index.js';
-import { Level } from '../../../src/level/index.js';
+import { KeyvNokv } from '../../../src/library/keyv/index.js';
+import { Level } from '../../../src/library/level/index.js';
 import { nokv } from '../../commands/support/spawn.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
 

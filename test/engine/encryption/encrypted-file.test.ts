@@ -2,7 +2,7 @@ import { createCipheriv, hkdfSync } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import type { FsFile } from '../../../src/base/env.js';
 import { Prng } from '../../../src/base/prng.js';
-import { encodeSyncTrailer } from '../../../src/log/sync-trailer.js';
+import { encodeSyncTrailer } from '../../../src/base/record-log/sync-trailer.js';
 import { repetitions, SEED } from '../../support/depth.js';
 import { encrypting, KEY } from '../../support/encryption.js';
 import { overwrite } from '../../support/files.js';

@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
-import { MemFs } from '../../../src/sim/env/mem-fs.js';
+import { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
 import { patiently } from '../../crash/patience.js';
 import { abandon, openOn, SMALL, WORKDIR } from '../../crash/simulation.js';
 import { seeds } from '../../support/depth.js';

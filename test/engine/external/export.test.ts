@@ -1,10 +1,10 @@
 /** Tests the contents of exported tables, and that ingesting them reproduces the data. */
 
 import { describe, expect, it } from 'vitest';
+import { nameOfFamily } from '../../../src/base/arguments/families.js';
 import { Prng } from '../../../src/base/prng.js';
 import type { Db } from '../../../src/engine/db.js';
 import { COLLECTION_FAMILIES, FAMILY_ELEMENTS } from '../../../src/engine/key.js';
-import { nameOfFamily } from '../../../src/requests/families.js';
 import { repetitions } from '../../support/depth.js';
 import { createFile } from '../../support/files.js';
 import { openSim, rowsOf, text, TINY } from '../db-fixture.js';

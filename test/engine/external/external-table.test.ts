@@ -9,8 +9,8 @@ import { LookupResult } from '../../../src/engine/sst/lookup-result.js';
 import { TableBuilder } from '../../../src/engine/sst/table-builder.js';
 import { TableReader } from '../../../src/engine/sst/table-reader.js';
 import type { TableMeta } from '../../../src/engine/table-meta.js';
-import type { MemFs } from '../../../src/sim/env/mem-fs.js';
-import { createSimEnv } from '../../../src/sim/env/sim-env.js';
+import type { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
+import { createSimEnv } from '../../../src/tools/sim/env/sim-env.js';
 
 const PATH = '/t.sst';
 const IDENTITY = '0123456789abcdef';

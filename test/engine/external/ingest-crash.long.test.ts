@@ -7,9 +7,9 @@ import { describe, expect, it } from 'vitest';
 import { IoError } from '../../../src/base/errors.js';
 import { type Db, openDb } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
-import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
-import { MemFs } from '../../../src/sim/env/mem-fs.js';
-import type { SimEnv } from '../../../src/sim/env/sim-env.js';
+import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../../src/tools/sim/env/mem-crash.js';
+import { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
+import type { SimEnv } from '../../../src/tools/sim/env/sim-env.js';
 import { namedFiles } from '../../crash/simulation.js';
 import { createDbEnv, filesBelow, rowsOf, TINY, WORKDIR } from '../db-fixture.js';
 

@@ -1,6 +1,7 @@
 /** Tests ingest and export through the database: visibility, ordering and refusals. */
 
 import { describe, expect, it, vi } from 'vitest';
+import { SYSTEM_FAMILY } from '../../../src/base/arguments/families.js';
 import type { Env } from '../../../src/base/env.js';
 import { ALL_KEYS } from '../../../src/engine/compaction/job-spec.js';
 import { type Db } from '../../../src/engine/db.js';
@@ -8,8 +9,7 @@ import { openDb } from '../../../src/engine/db.js';
 import type { BuiltTable } from '../../../src/engine/external/built-table.js';
 import { INGEST_LANE } from '../../../src/engine/external/ingest.js';
 import { TableWriter, type TableWriterOptions } from '../../../src/engine/external/table-writer.js';
-import { SYSTEM_FAMILY } from '../../../src/requests/families.js';
-import { RUN_MANUALLY } from '../../../src/sim/env/sim-executor.js';
+import { RUN_MANUALLY } from '../../../src/tools/sim/env/sim-executor.js';
 import { createFile } from '../../support/files.js';
 import { openSim, reopen, rowsOf, text, TINY, WORKDIR, killAndReopen } from '../db-fixture.js';
 import { openForTest } from '../open-for-test.js';

@@ -11,9 +11,9 @@ import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { startJob } from '../../../src/engine/jobs.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
 import type { Snapshot } from '../../../src/engine/read/snapshot.js';
-import type { MemFs } from '../../../src/sim/env/mem-fs.js';
-import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
-import { randomSteps } from '../../../src/sim/env/sim-executor.js';
+import type { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
+import { createSimEnv, type SimEnv } from '../../../src/tools/sim/env/sim-env.js';
+import { randomSteps } from '../../../src/tools/sim/env/sim-executor.js';
 import { repetitions } from '../../support/depth.js';
 import { rowsOf, text, TINY, WORKDIR } from '../db-fixture.js';
 

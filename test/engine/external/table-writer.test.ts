@@ -5,7 +5,7 @@ import { BlockCache } from '../../../src/engine/cache/block-cache.js';
 import { TableWriter, type TableWriterOptions } from '../../../src/engine/external/table-writer.js';
 import { decodeExternalFacts, freeBase } from '../../../src/engine/sst/external-facts.js';
 import { TableReader } from '../../../src/engine/sst/table-reader.js';
-import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
+import { createSimEnv, type SimEnv } from '../../../src/tools/sim/env/sim-env.js';
 import { openSim, rowsOf, text, TINY } from '../db-fixture.js';
 
 function writerOn(options: TableWriterOptions = {}): { env: SimEnv; writer: TableWriter } {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { NokvError } from '../../../src/base/errors.js';
 import { FrugalFs } from '../../../src/engine/files/frugal-fs.js';
-import { createSimEnv } from '../../../src/sim/env/sim-env.js';
+import { createSimEnv } from '../../../src/tools/sim/env/sim-env.js';
 import { createFile } from '../../support/files.js';
 import { killAndReopen, openSim, type OpenedDb, reopen, rowsOf, text, TINY } from '../db-fixture.js';
 

@@ -2,7 +2,7 @@
 
 import { expect, it, vi } from 'vitest';
 import { discardFiles } from '../../../src/engine/files/new-files.js';
-import { createSimEnv } from '../../../src/sim/env/sim-env.js';
+import { createSimEnv } from '../../../src/tools/sim/env/sim-env.js';
 
 it('logs a file that cannot be removed, and removes the others', () => {
   const { fs } = createSimEnv(1);

@@ -5,9 +5,9 @@
 import { expect, it } from 'vitest';
 import { RUN_NOTE_NAME } from '../../../src/backup/log/run-note.js';
 import { openDb } from '../../../src/engine/db.js';
-import { initWorkdir, rollBackWorkdir } from '../../../src/migrate/migrate-workdir.js';
-import type { SimEnv } from '../../../src/sim/env/sim-env.js';
-import { during, envOn, MEMBER, serve, WORKDIR } from '../../migrate/standalone-db.js';
+import { initWorkdir, rollBackWorkdir } from '../../../src/tools/migrate/migrate-workdir.js';
+import type { SimEnv } from '../../../src/tools/sim/env/sim-env.js';
+import { during, envOn, MEMBER, serve, WORKDIR } from '../../tools/migrate/standalone-db.js';
 
 function create({ fs }: SimEnv, directory: string, names: readonly string[]): void {
   fs.makeDirectory(`${WORKDIR}/${directory}`);

@@ -6,11 +6,11 @@
 import { existsSync, mkdirSync, readdirSync, symlinkSync, unlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { loadOptions } from '../../../src/api/open-workdir.js';
 import { openDb } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { settledFile } from '../../../src/engine/files/settled-path.js';
 import { NodeNet } from '../../../src/env/net/node-net.js';
+import { loadOptions } from '../../../src/library/embedded/open-workdir.js';
 import { realDisk } from '../../env/real-disk.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
 import { hasPosix } from '../../support/requires.js';

@@ -1,9 +1,9 @@
 /** Backups that older builds wrote are restored with all their data, and new backups can be added beside them. */
 
 import { expect, it } from 'vitest';
-import { openDb } from '../../../src/api/open.js';
 import { restoreWith } from '../../../src/backup/restore/restore-workdir.js';
 import { verifyWith } from '../../../src/backup/verify-backups.js';
+import { openDb } from '../../../src/library/embedded/open.js';
 import { text } from '../db-fixture.js';
 import { diskOf } from './golden-disk.js';
 

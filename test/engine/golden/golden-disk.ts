@@ -1,8 +1,8 @@
 /** Puts golden files on a simulated disk. */
 
 import { readFileSync } from 'node:fs';
-import type { MemFs } from '../../../src/sim/env/mem-fs.js';
-import type { SimEnv } from '../../../src/sim/env/sim-env.js';
+import type { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
+import type { SimEnv } from '../../../src/tools/sim/env/sim-env.js';
 import { createFile } from '../../support/files.js';
 import { createDbEnv } from '../db-fixture.js';
 

@@ -1,10 +1,10 @@
 /** The encrypted golden files open with this build, and with a program that knows only the documented format. */
 
 import { describe, expect, it } from 'vitest';
-import { openDb } from '../../../src/api/open.js';
 import { restoreWith } from '../../../src/backup/restore/restore-workdir.js';
 import { verifyWith } from '../../../src/backup/verify-backups.js';
 import type { Env } from '../../../src/base/env.js';
+import { openDb } from '../../../src/library/embedded/open.js';
 import { createDbEnv, text } from '../db-fixture.js';
 import { decryptTarget, decryptWorkdir, type Files } from './decrypt.js';
 import { FULL_BACKUP_ROWS, GOLDEN_KEYS, goldenFilesOf, LOGGED_ROWS, WORKDIR_ROWS } from './encrypted-files.js';

@@ -1,11 +1,11 @@
 /** Workdirs that older builds wrote open with all their data, and accept further writes. */
 
 import { describe, expect, it } from 'vitest';
+import { FORMAT_VERSION_WRITTEN_MIN } from '../../../src/base/record-log/format-version.js';
 import { openDb } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { FOOTER_BYTES } from '../../../src/engine/sst/format.js';
-import { FORMAT_VERSION_WRITTEN_MIN } from '../../../src/log/format-version.js';
-import type { SimEnv } from '../../../src/sim/env/sim-env.js';
+import type { SimEnv } from '../../../src/tools/sim/env/sim-env.js';
 import { createDbEnv, rowsOf, text, WORKDIR } from '../db-fixture.js';
 import { diskOf } from './golden-disk.js';
 

@@ -1,17 +1,17 @@
 /** A workdir keeps its format until its owner upgrades it or uses a feature that needs a newer one. */
 
 import { describe, expect, it } from 'vitest';
-import { type Db, openDb } from '../../../src/api/open.js';
 import { restoreWith } from '../../../src/backup/restore/restore-workdir.js';
 import { openDb as openEngine } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { CLUSTER, writeMode } from '../../../src/engine/files/mode-file.js';
 import { openClusterDb } from '../../../src/engine/region/cluster-db.js';
 import { FOOTER_BYTES } from '../../../src/engine/sst/format.js';
+import { type Db, openDb } from '../../../src/library/embedded/open.js';
 import { openEmbeddedBackend } from '../../../src/redis/backend/embedded/embedded-backend.js';
 import { encodeHead } from '../../../src/redis/keyspace/head.js';
 import { rowKeyOf } from '../../../src/redis/keyspace/row-keys.js';
-import type { SimEnv } from '../../../src/sim/env/sim-env.js';
+import type { SimEnv } from '../../../src/tools/sim/env/sim-env.js';
 import { drive } from '../../backup/log/log-fixture.js';
 import { createDbEnv, text, WORKDIR } from '../db-fixture.js';
 import { diskOf } from './golden-disk.js';

@@ -15,7 +15,7 @@ import { encodeCurrent } from '../../../src/engine/manifest/current.js';
 import { decodeEdit } from '../../../src/engine/manifest/version-edit.js';
 import { decodeIndex, encodeIndex } from '../../../src/engine/watch/index-file.js';
 import { storeRetentionSteps } from '../../../src/engine/watch/retention-file.js';
-import { writeProgress } from '../../../src/migrate/progress-file.js';
+import { writeProgress } from '../../../src/tools/migrate/progress-file.js';
 import { diskOf } from './golden-disk.js';
 
 const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString();

@@ -1,11 +1,11 @@
 /** Hot keys of a database: what its stats say of them, and the limit on writes of one key. */
 
 import { describe, expect, it } from 'vitest';
+import { SYSTEM_FAMILY } from '../../../src/base/arguments/families.js';
 import { BusyError } from '../../../src/base/errors.js';
 import { statsSections } from '../../../src/cli/reports/stats-text.js';
 import type { Db } from '../../../src/engine/db.js';
-import { prometheusText } from '../../../src/metrics/prometheus.js';
-import { SYSTEM_FAMILY } from '../../../src/requests/families.js';
+import { prometheusText } from '../../../src/env/metrics/prometheus.js';
 import { expectError, rejectionOf } from '../../support/outcomes.js';
 import { openSim, reopen, text, TINY } from '../db-fixture.js';
 import { openForTest } from '../open-for-test.js';

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { HotRing, type HotRingInit } from '../../../src/engine/hot/hot-ring.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM, KeyBuffer, userKeyOf } from '../../../src/engine/key.js';
-import { createSimEnv } from '../../../src/sim/env/sim-env.js';
+import { createSimEnv } from '../../../src/tools/sim/env/sim-env.js';
 
 const INIT: HotRingInit = { nodes: 1024, sampling: 1, windowMs: 8000 };
 const SLOT_MS = 1000;

@@ -10,8 +10,8 @@ import { valueLogReport } from '../../../src/engine/inspect/value-log-report.js'
 import { checkWalFile, dumpWals } from '../../../src/engine/inspect/wal-report.js';
 import { workdirStats } from '../../../src/engine/inspect/workdir-stats.js';
 import { encodeKey, FAMILY_DEFAULT, FAMILY_SYSTEM, keySuccessor } from '../../../src/engine/key.js';
-import type { MemFs } from '../../../src/sim/env/mem-fs.js';
-import { createSimEnv } from '../../../src/sim/env/sim-env.js';
+import type { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
+import { createSimEnv } from '../../../src/tools/sim/env/sim-env.js';
 import { createFile } from '../../support/files.js';
 import { createDbEnv, filesBelow, flip, type OpenedDb, openSim, text, TINY, WORKDIR } from '../db-fixture.js';
 import { openForTest } from '../open-for-test.js';

@@ -10,7 +10,7 @@ import { Salvage } from '../../../src/engine/inspect/salvage.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { rangeOf } from '../../../src/engine/requests.js';
 import { TableReader } from '../../../src/engine/sst/table-reader.js';
-import type { SimEnv } from '../../../src/sim/env/sim-env.js';
+import type { SimEnv } from '../../../src/tools/sim/env/sim-env.js';
 import { repetitions } from '../../support/depth.js';
 import { createDbEnv, filesBelow, flip } from '../db-fixture.js';
 

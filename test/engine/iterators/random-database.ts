@@ -1,6 +1,7 @@
 /** Random databases, on which the flat cursor must show what the general cursor shows. */
 
 import { expect } from 'vitest';
+import type { BatchInput } from '../../../src/base/arguments/types.js';
 import { CorruptionError } from '../../../src/base/errors.js';
 import { SEQ_MAX } from '../../../src/base/limits.js';
 import { Prng } from '../../../src/base/prng.js';
@@ -11,7 +12,6 @@ import { encodeKey, FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { openFlat, openVisible, rowQueryOf } from '../../../src/engine/read/open-visible.js';
 import type { ReadState } from '../../../src/engine/read/read-view.js';
 import { TurningCursor } from '../../../src/engine/read/turning-cursor.js';
-import type { BatchInput } from '../../../src/requests/types.js';
 import { type OpenedDb, openSim, TINY } from '../db-fixture.js';
 
 const KEYS = 120;

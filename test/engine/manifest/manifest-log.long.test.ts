@@ -4,6 +4,8 @@ import { crc32 } from '../../../src/base/bytes/crc32.js';
 import type { NokvError } from '../../../src/base/errors.js';
 import { CorruptionError, FormatError, IoError, ReadOnlyError } from '../../../src/base/errors.js';
 import { runBlocking } from '../../../src/base/files/sync-steps.js';
+import { FORMAT_VERSION } from '../../../src/base/record-log/format-version.js';
+import type { LogHeader, LogPosition } from '../../../src/base/record-log/record-log.js';
 import { encodeCurrent, readCurrent } from '../../../src/engine/manifest/current.js';
 import { ManifestLog } from '../../../src/engine/manifest/manifest-log.js';
 import {
@@ -14,10 +16,8 @@ import {
   readOnManifest,
 } from '../../../src/engine/manifest/manifest-reader.js';
 import { ImpossibleEditError, type Version } from '../../../src/engine/manifest/version.js';
-import { FORMAT_VERSION } from '../../../src/log/format-version.js';
-import type { LogHeader, LogPosition } from '../../../src/log/record-log.js';
+import { FakeFs } from '../../base/record-log/fake-fs.js';
 import { sampler } from '../../crash/sampler.js';
-import { FakeFs } from '../../log/fake-fs.js';
 import { stride } from '../../support/depth.js';
 import { rejectionOf } from '../../support/outcomes.js';
 import { edit, INIT, plain, PROGRAM, table, WORKDIR } from './edits.js';

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { runBlocking } from '../../../src/base/files/sync-steps.js';
 import { ManifestLog } from '../../../src/engine/manifest/manifest-log.js';
 import { loadManifest, readManifest } from '../../../src/engine/manifest/manifest-reader.js';
-import { MemFs } from '../../../src/sim/env/mem-fs.js';
+import { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
 import { INIT, WORKDIR } from './edits.js';
 
 /** A disk on which a writer acts right after the first look at CURRENT. */

@@ -4,6 +4,7 @@
  */
 
 import { expect, it } from 'vitest';
+import type { BatchInput } from '../../../src/base/arguments/types.js';
 import { Prng } from '../../../src/base/prng.js';
 import { type Db, openDb } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
@@ -11,9 +12,8 @@ import { encodeKey, FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { hasNewerEntry } from '../../../src/engine/read/newer-entries.js';
 import type { ReadOptions } from '../../../src/engine/requests.js';
 import { attachWith, type Reader } from '../../../src/engine/shared/reader.js';
-import type { BatchInput } from '../../../src/requests/types.js';
-import type { SimEnv } from '../../../src/sim/env/sim-env.js';
-import { randomSteps } from '../../../src/sim/env/sim-executor.js';
+import type { SimEnv } from '../../../src/tools/sim/env/sim-env.js';
+import { randomSteps } from '../../../src/tools/sim/env/sim-executor.js';
 import { seeds } from '../../support/depth.js';
 import { unlessHidden } from '../../support/outcomes.js';
 import { createDbEnv, text, TINY, WORKDIR } from '../db-fixture.js';

@@ -11,7 +11,7 @@ import { DeadRanges } from '../../../src/engine/read/dead-ranges.js';
 import { hasNewerEntry } from '../../../src/engine/read/newer-entries.js';
 import type { ScanOptions } from '../../../src/engine/requests.js';
 import { attachWith } from '../../../src/engine/shared/reader.js';
-import type { SimEnvOptions } from '../../../src/sim/env/sim-env.js';
+import type { SimEnvOptions } from '../../../src/tools/sim/env/sim-env.js';
 import { createDbEnv, openSim, text, TINY, WORKDIR } from '../db-fixture.js';
 import { ThreadHub, WRITER } from '../shared/thread-hub.js';
 

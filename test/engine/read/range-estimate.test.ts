@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { openDb } from '../../../src/api/open.js';
 import { KIB } from '../../../src/base/limits.js';
+import { openDb } from '../../../src/library/embedded/open.js';
 import { createDbEnv, WORKDIR } from '../db-fixture.js';
 
 const rowsOf = (prefix: string, count: number, bytes: number) =>

@@ -6,12 +6,12 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
+import type { BatchInput } from '../../../src/base/arguments/types.js';
 import { CorruptionError } from '../../../src/base/errors.js';
 import { KIB, MIB } from '../../../src/base/limits.js';
 import { Prng } from '../../../src/base/prng.js';
 import { type Db, openDb } from '../../../src/engine/db.js';
 import type { GetOptions } from '../../../src/engine/requests.js';
-import type { BatchInput } from '../../../src/requests/types.js';
 import { openSim, text, WORKDIR } from '../db-fixture.js';
 import { openForTest } from '../open-for-test.js';
 

@@ -3,8 +3,8 @@
  */
 
 import { expect, it } from 'vitest';
-import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
-import { MemFs } from '../../../src/sim/env/mem-fs.js';
+import { LOSE_UNSYNCED } from '../../../src/tools/sim/env/mem-crash.js';
+import { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
 import { openOn, SMALL } from '../../crash/simulation.js';
 import { succeeds } from '../../support/outcomes.js';
 

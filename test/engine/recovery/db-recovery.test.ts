@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../../src/engine/db.js';
 import { type LoadedManifest, loadManifest } from '../../../src/engine/manifest/manifest-reader.js';
-import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
-import type { MemOperationName } from '../../../src/sim/env/mem-operation.js';
+import { LOSE_UNSYNCED } from '../../../src/tools/sim/env/mem-crash.js';
+import type { MemOperationName } from '../../../src/tools/sim/env/mem-operation.js';
 import {
   createDbEnv,
   killAndReopen,

@@ -6,7 +6,7 @@ import { describe, expect, it } from 'vitest';
 import type { Env } from '../../../src/base/env.js';
 import { HardState } from '../../../src/raft/core/index.js';
 import { RaftLogStore } from '../../../src/raft/log/raft-log-store.js';
-import { MemFs } from '../../../src/sim/env/mem-fs.js';
+import { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
 import { readContent } from '../../crash/history.js';
 import { openOn, SMALL, WORKDIR } from '../../crash/simulation.js';
 import { encrypting, keyIf } from '../../support/encryption.js';

@@ -4,8 +4,8 @@
  */
 
 import { describe, expect, it } from 'vitest';
-import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
-import { MemFs } from '../../../src/sim/env/mem-fs.js';
+import { LOSE_UNSYNCED } from '../../../src/tools/sim/env/mem-crash.js';
+import { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
 import { readContent } from '../../crash/history.js';
 import { openOn, SMALL } from '../../crash/simulation.js';
 

@@ -1,7 +1,7 @@
 /** A database whose manifest refuses all edits does not leave a file behind for each refused write. */
 
 import { expect, it } from 'vitest';
-import { MemFs } from '../../../src/sim/env/mem-fs.js';
+import { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
 import { openOn, SMALL, WORKDIR } from '../../crash/simulation.js';
 import { filesBelow } from '../db-fixture.js';
 

@@ -5,7 +5,7 @@
 
 import { expect, it } from 'vitest';
 import { checkWorkdir } from '../../../src/engine/inspect/check-workdir.js';
-import { MemFs } from '../../../src/sim/env/mem-fs.js';
+import { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
 import { openOn, SMALL, WORKDIR } from '../../crash/simulation.js';
 
 it.each(['killed', 'closed'])('is not corruption after the recovered database was %s', async (end) => {

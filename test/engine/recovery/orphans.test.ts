@@ -7,7 +7,7 @@ import { expect, it } from 'vitest';
 import { openDb } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { checkWorkdir } from '../../../src/engine/inspect/check-workdir.js';
-import type { MemFs } from '../../../src/sim/env/mem-fs.js';
+import type { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
 import { replaceFile } from '../../support/files.js';
 import { createDbEnv, openSim, TINY, WORKDIR } from '../db-fixture.js';
 

@@ -4,14 +4,14 @@
  */
 
 import { describe, expect, it, vi } from 'vitest';
+import { LOG_HEADER_BYTES } from '../../../src/base/record-log/record-log.js';
+import { encodeSyncTrailer, SYNC_TRAILER_BYTES } from '../../../src/base/record-log/sync-trailer.js';
 import { checkWorkdir } from '../../../src/engine/inspect/check-workdir.js';
 import { checkWalFile } from '../../../src/engine/inspect/wal-report.js';
 import { loadManifest } from '../../../src/engine/manifest/manifest-reader.js';
-import { LOG_HEADER_BYTES } from '../../../src/log/record-log.js';
-import { encodeSyncTrailer, SYNC_TRAILER_BYTES } from '../../../src/log/sync-trailer.js';
-import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
-import { MemFs } from '../../../src/sim/env/mem-fs.js';
-import { RUN_MANUALLY } from '../../../src/sim/env/sim-executor.js';
+import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../../src/tools/sim/env/mem-crash.js';
+import { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
+import { RUN_MANUALLY } from '../../../src/tools/sim/env/sim-executor.js';
 import { readContent } from '../../crash/history.js';
 import { type Opened, openOn, SMALL, WORKDIR } from '../../crash/simulation.js';
 import { overwrite } from '../../support/files.js';

@@ -14,10 +14,10 @@ import { writeMode } from '../../../src/engine/files/mode-file.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM, FAMILY_WRITE, REGION_FAMILIES } from '../../../src/engine/key.js';
 import { type ClusterDb, openClusterDb } from '../../../src/engine/region/cluster-db.js';
 import type { RegionExport } from '../../../src/engine/region/region-export.js';
-import type { SimEnv } from '../../../src/sim/env/sim-env.js';
-import { tableOf } from '../../cluster-backup/plain-tables.js';
+import type { SimEnv } from '../../../src/tools/sim/env/sim-env.js';
 import { repetitions } from '../../support/depth.js';
 import { utf8 } from '../../support/utf8.js';
+import { tableOf } from '../../tools/cluster-backup/plain-tables.js';
 import { createDbEnv, text, TINY, WORKDIR } from '../db-fixture.js';
 import { carry } from './exported-tables.js';
 

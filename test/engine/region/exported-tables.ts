@@ -1,7 +1,7 @@
 /** Carries an export from one replica to another, as the transfer of a Raft snapshot does. */
 
 import type { RegionExport } from '../../../src/engine/region/region-export.js';
-import type { SimEnv } from '../../../src/sim/env/sim-env.js';
+import type { SimEnv } from '../../../src/tools/sim/env/sim-env.js';
 
 /** Stores all tables of the export on the disk of `there`, closes the export, and returns the paths. */
 export async function carry(rows: RegionExport, here: SimEnv, there: SimEnv): Promise<string[]> {

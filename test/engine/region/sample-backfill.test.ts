@@ -7,7 +7,7 @@ import { writeMode } from '../../../src/engine/files/mode-file.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { openClusterDb } from '../../../src/engine/region/cluster-db.js';
 import { BACKFILL_BYTES_PER_SECOND } from '../../../src/engine/region/sample-backfill.js';
-import { MemFs } from '../../../src/sim/env/mem-fs.js';
+import { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
 import { utf8 } from '../../support/utf8.js';
 import { createDbEnv, WORKDIR } from '../db-fixture.js';
 import { withUnsampledTables } from '../unsampled-tables.js';

@@ -4,13 +4,13 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { viewOf } from '../../../src/base/bytes/codec.js';
 import { CorruptionError, errorFromPlain } from '../../../src/base/errors.js';
 import { KIB } from '../../../src/base/limits.js';
+import { createLogFile, RecordLogWriter } from '../../../src/base/record-log/record-log-writer.js';
+import { MAGIC_RAFT, RECORD_HEADER_BYTES } from '../../../src/base/record-log/record-log.js';
 import { BlockCache } from '../../../src/engine/cache/block-cache.js';
 import { runScrub, type ScrubResult, type ScrubTarget } from '../../../src/engine/scrub/scrub-job.js';
 import { ValueLogWriter } from '../../../src/engine/vlog/writer.js';
-import { createLogFile, RecordLogWriter } from '../../../src/log/record-log-writer.js';
-import { MAGIC_RAFT, RECORD_HEADER_BYTES } from '../../../src/log/record-log.js';
-import { MemFile } from '../../../src/sim/env/mem-file.js';
-import { MemFs } from '../../../src/sim/env/mem-fs.js';
+import { MemFile } from '../../../src/tools/sim/env/mem-file.js';
+import { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
 import { wrapMethod } from '../../support/patch.js';
 
 const PLACE = { path: '/file', fileNumber: 1, identity: '0123456789abcdef' };

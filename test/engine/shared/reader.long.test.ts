@@ -7,7 +7,7 @@ import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
 import { attachWith, type Reader } from '../../../src/engine/shared/reader.js';
 import { CLOSED, READERS_MAX, SNAPSHOTS_MAX, VERSION } from '../../../src/engine/shared/words.js';
-import type { SimEnv } from '../../../src/sim/env/sim-env.js';
+import type { SimEnv } from '../../../src/tools/sim/env/sim-env.js';
 import { IS_FULL, repetitions } from '../../support/depth.js';
 import { unlessHidden } from '../../support/outcomes.js';
 import { createDbEnv, rowsOf, text, TINY, WORKDIR } from '../db-fixture.js';

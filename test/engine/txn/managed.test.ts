@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import type { ConflictError } from '../../../src/base/errors.js';
 import type { Db } from '../../../src/engine/db.js';
 import type { VersionsOptions } from '../../../src/engine/txn/versions.js';
-import type { SimEnv } from '../../../src/sim/env/sim-env.js';
+import type { SimEnv } from '../../../src/tools/sim/env/sim-env.js';
 import { openSim, rowsOf, text, TINY } from '../db-fixture.js';
 
 let db: Db;

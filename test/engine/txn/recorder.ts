@@ -1,6 +1,6 @@
 /**
  * Runs random transactions of several clients on a simulated machine, and records their history for the checker
- * (src/sim/check/transactions.ts). Each value identifies its write as "writer.write". Clients yield at random points
+ * (src/tools/sim/check/transactions.ts). Each value identifies its write as "writer.write". Clients yield at random points
  * and syncs complete at random times, so that commits are encoded, synced and made visible in every order.
  */
 
@@ -9,9 +9,9 @@ import { Prng } from '../../../src/base/prng.js';
 import { type Db, openDb } from '../../../src/engine/db.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
 import type { Isolation, Transaction } from '../../../src/engine/txn/transaction.js';
-import type { Found, Op, Txn } from '../../../src/sim/check/transactions.js';
-import type { SimEnv } from '../../../src/sim/env/sim-env.js';
-import { randomSteps } from '../../../src/sim/env/sim-executor.js';
+import type { Found, Op, Txn } from '../../../src/tools/sim/check/transactions.js';
+import type { SimEnv } from '../../../src/tools/sim/env/sim-env.js';
+import { randomSteps } from '../../../src/tools/sim/env/sim-executor.js';
 import { createDbEnv, text, TINY, WORKDIR } from '../db-fixture.js';
 
 const KEYS = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h'];

@@ -4,7 +4,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { ConflictError } from '../../../src/base/errors.js';
 import type { Db } from '../../../src/engine/db.js';
 import type { Durability } from '../../../src/engine/options.js';
-import type { SimEnv } from '../../../src/sim/env/sim-env.js';
+import type { SimEnv } from '../../../src/tools/sim/env/sim-env.js';
 import { openSim, text, TINY } from '../db-fixture.js';
 
 let db: Db;

@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { ConflictError, hasCode, NokvError } from '../../../src/base/errors.js';
 import type { Db } from '../../../src/engine/db.js';
 import type { Isolation, RollbackReason } from '../../../src/engine/txn/transaction.js';
-import type { SimEnv } from '../../../src/sim/env/sim-env.js';
+import type { SimEnv } from '../../../src/tools/sim/env/sim-env.js';
 import { patiently } from '../../crash/patience.js';
 import { expectError, rejectionOf, thrownBy } from '../../support/outcomes.js';
 import { openSim, rowsOf, text, TINY } from '../db-fixture.js';

@@ -3,7 +3,7 @@ import { runBlocking } from '../../../src/base/files/sync-steps.js';
 import { BATCH_BYTES_MAX, GIB, VALUE_LOG_FILE_BYTES_MAX } from '../../../src/base/limits.js';
 import { ActiveValueLog } from '../../../src/engine/vlog/active-value-log.js';
 import { ValueLogWriter } from '../../../src/engine/vlog/writer.js';
-import { createSimEnv } from '../../../src/sim/env/sim-env.js';
+import { createSimEnv } from '../../../src/tools/sim/env/sim-env.js';
 
 function activeValueLog(): ActiveValueLog {
   const { fs } = createSimEnv(1);

@@ -9,7 +9,7 @@ import { recordSeed, VALUE_LOG_HEADER_BYTES } from '../../../src/engine/vlog/for
 import { ValueLogFile, ValueLogReader } from '../../../src/engine/vlog/reader.js';
 import { pointerLength, pointerRawLength } from '../../../src/engine/vlog/value-pointer.js';
 import { ValueLogWriter } from '../../../src/engine/vlog/writer.js';
-import { createSimEnv } from '../../../src/sim/env/sim-env.js';
+import { createSimEnv } from '../../../src/tools/sim/env/sim-env.js';
 
 const HEADER = { fileNumber: 1, bucket: 0, identity: '0123456789abcdef', createdMs: 0 };
 const KEY = Uint8Array.of(0x10, 0x6b, 0);

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { ReadOnlyError } from '../../../src/base/errors.js';
 import { ValueLogWriter } from '../../../src/engine/vlog/writer.js';
-import { createSimEnv } from '../../../src/sim/env/sim-env.js';
+import { createSimEnv } from '../../../src/tools/sim/env/sim-env.js';
 import { openSim, TINY } from '../db-fixture.js';
 
 const KEY = Buffer.from('key');

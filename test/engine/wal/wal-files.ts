@@ -1,6 +1,7 @@
 /** Builds small write-ahead log segments for the tests, and reads them back as plain rows. */
 
 import { viewOf } from '../../../src/base/bytes/codec.js';
+import { type LogHeaderInit, RECORD_HEADER_BYTES } from '../../../src/base/record-log/record-log.js';
 import {
   entryBytes,
   entryExpiresAt,
@@ -17,7 +18,6 @@ import {
 import { encodeKey, FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { loadWal, replayWal, type WalContext, type WalReplay } from '../../../src/engine/wal/reader.js';
 import type { WalWriter } from '../../../src/engine/wal/writer.js';
-import { type LogHeaderInit, RECORD_HEADER_BYTES } from '../../../src/log/record-log.js';
 
 export const WAL_PATH = 'w/00009.wal';
 export const WAL_INIT: LogHeaderInit = {

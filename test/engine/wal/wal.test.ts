@@ -4,14 +4,14 @@ import { crc32 } from '../../../src/base/bytes/crc32.js';
 import type { Fs } from '../../../src/base/env.js';
 import { CorruptionError, FormatError, NokvError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
+import { FORMAT_VERSION } from '../../../src/base/record-log/format-version.js';
+import type { Tail } from '../../../src/base/record-log/record-log-tail.js';
+import { type LogPosition, RECORD_HEADER_BYTES } from '../../../src/base/record-log/record-log.js';
 import { entryFault } from '../../../src/engine/entry.js';
 import { BatchScanner, RecordCounts } from '../../../src/engine/wal/format.js';
 import { loadWal, readWalHeader, replayWal, type WalContext } from '../../../src/engine/wal/reader.js';
 import { WalWriter } from '../../../src/engine/wal/writer.js';
-import { FORMAT_VERSION } from '../../../src/log/format-version.js';
-import type { Tail } from '../../../src/log/record-log-tail.js';
-import { type LogPosition, RECORD_HEADER_BYTES } from '../../../src/log/record-log.js';
-import { FakeFs } from '../../log/fake-fs.js';
+import { FakeFs } from '../../base/record-log/fake-fs.js';
 import { seeds } from '../../support/depth.js';
 import { appendBatch, readRows, type Row, WAL_INIT, WAL_PATH } from './wal-files.js';
 

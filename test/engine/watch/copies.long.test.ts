@@ -5,12 +5,12 @@
  */
 
 import { describe, expect, it } from 'vitest';
-import type { Db } from '../../../src/api/open.js';
+import type { BatchInput } from '../../../src/base/arguments/types.js';
 import { hasCode } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
 import type { Change, Watch } from '../../../src/base/rows/change.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
-import type { BatchInput } from '../../../src/requests/types.js';
+import type { Db } from '../../../src/library/embedded/open.js';
 import { repetitions } from '../../support/depth.js';
 import { text, TINY } from '../db-fixture.js';
 import { openWatched, reopened, type Watched } from './watch-fixture.js';

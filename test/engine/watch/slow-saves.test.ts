@@ -4,10 +4,10 @@ import { describe, expect, it } from 'vitest';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
 import { decodeIndex } from '../../../src/engine/watch/index-file.js';
-import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
-import { MemFs } from '../../../src/sim/env/mem-fs.js';
-import type { PendingSync } from '../../../src/sim/env/mem-operation.js';
-import type { SimEnvOptions } from '../../../src/sim/env/sim-env.js';
+import { LOSE_UNSYNCED } from '../../../src/tools/sim/env/mem-crash.js';
+import { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
+import type { PendingSync } from '../../../src/tools/sim/env/mem-operation.js';
+import type { SimEnvOptions } from '../../../src/tools/sim/env/sim-env.js';
 import { TINY, WORKDIR } from '../db-fixture.js';
 import { openWatched, reopened, take, type Watched } from './watch-fixture.js';
 

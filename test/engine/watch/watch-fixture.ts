@@ -1,10 +1,10 @@
 /** Databases of the public class on a simulated machine, and watchers of them. */
 
-import { type Db, openDb } from '../../../src/api/open.js';
 import type { Change, Watch } from '../../../src/base/rows/change.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
-import type { MemFs } from '../../../src/sim/env/mem-fs.js';
-import type { SimEnv, SimEnvOptions } from '../../../src/sim/env/sim-env.js';
+import { type Db, openDb } from '../../../src/library/embedded/open.js';
+import type { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
+import type { SimEnv, SimEnvOptions } from '../../../src/tools/sim/env/sim-env.js';
 import { createDbEnv, text, TINY, WORKDIR } from '../db-fixture.js';
 
 export interface Watched {

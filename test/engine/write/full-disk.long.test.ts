@@ -5,7 +5,7 @@
 
 import { describe, expect, it } from 'vitest';
 import type { OpenOptions } from '../../../src/engine/options.js';
-import { MemFs } from '../../../src/sim/env/mem-fs.js';
+import { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
 import { readContent } from '../../crash/history.js';
 import { abandon, type Opened, openOn, SMALL } from '../../crash/simulation.js';
 import { IS_FULL } from '../../support/depth.js';

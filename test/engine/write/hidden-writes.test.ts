@@ -1,11 +1,11 @@
 /** A write without a version takes effect or fails, whatever custom versions its key has. */
 
 import { describe, expect, it } from 'vitest';
-import { type Db as ApiDb, openDb as openApi } from '../../../src/api/open.js';
+import type { BatchInput } from '../../../src/base/arguments/types.js';
 import type { Db } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
-import type { BatchInput } from '../../../src/requests/types.js';
-import { LocalMachine } from '../../members/local-machine.js';
+import { type Db as ApiDb, openDb as openApi } from '../../../src/library/embedded/open.js';
+import { LocalMachine } from '../../library/multi-process/local-machine.js';
 import { createDbEnv, type OpenedDb, openSim, reopen, rowsOf, text, WORKDIR } from '../db-fixture.js';
 
 const HIDDEN = { code: 'NOKV_INVALID', outcome: 'none', details: { key: 'k' } };

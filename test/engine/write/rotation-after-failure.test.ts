@@ -5,7 +5,7 @@
 
 import { expect, it } from 'vitest';
 import type { NokvError } from '../../../src/base/errors.js';
-import { MemFs } from '../../../src/sim/env/mem-fs.js';
+import { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
 import { openOn, SMALL } from '../../crash/simulation.js';
 
 it.each(['os', 'disk'] as const)('no segment follows one that ends in doubt: %s', async (durability) => {

@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import type { Db } from '../../../src/engine/db.js';
-import { batchOperation } from '../../../src/level/batch.js';
+import { batchOperation } from '../../../src/library/level/batch.js';
 import { patiently } from '../../crash/patience.js';
 import { FLUSH_MANUALLY, type OpenedDb, openSim, text, TINY } from '../db-fixture.js';
 

@@ -4,16 +4,16 @@
  */
 
 import { describe, expect, it, vi } from 'vitest';
-import { type Db, openDb } from '../../../src/api/open.js';
-import { StoredChanges } from '../../../src/api/stored-changes.js';
 import { restoreWith } from '../../../src/backup/restore/restore-workdir.js';
 import { IoError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
 import { rangeOf } from '../../../src/engine/requests.js';
-import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
-import { MemFs } from '../../../src/sim/env/mem-fs.js';
+import { type Db, openDb } from '../../../src/library/embedded/open.js';
+import { StoredChanges } from '../../../src/library/embedded/stored-changes.js';
+import { LOSE_UNSYNCED } from '../../../src/tools/sim/env/mem-crash.js';
+import { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
 import { seeds } from '../../support/depth.js';
 import { createDbEnv, WORKDIR } from '../db-fixture.js';
 

@@ -6,7 +6,6 @@
 import { copyFileSync, cpSync, linkSync, readdirSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { dirname, join, posix } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { openDb } from '../../../src/api/open.js';
 import type { Clock, Fs } from '../../../src/base/env.js';
 import { encodeCurrent } from '../../../src/engine/manifest/current.js';
 import { CHECK_MS } from '../../../src/engine/write/workdir-guard.js';
@@ -15,6 +14,7 @@ import { NodeClock } from '../../../src/env/node-clock.js';
 import { createNodeEnv } from '../../../src/env/node-env.js';
 import { NodeFs } from '../../../src/env/node-fs.js';
 import { open, restoreBackup } from '../../../src/index.js';
+import { openDb } from '../../../src/library/embedded/open.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
 import { hasLinux, hasPosix } from '../../support/requires.js';
 

@@ -2,12 +2,12 @@ import { readFileSync } from 'node:fs';
 import { TLSSocket } from 'node:tls';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { type ClientTls, SILENT_LOG, type TlsMaterial } from '../../../src/base/env.js';
-import { connectWithEnv } from '../../../src/client/index.js';
+import { serveRpc } from '../../../src/cluster/rpc/net/server.js';
 import { type Lookup, LookupQueue, NameResolver } from '../../../src/env/net/name-resolver.js';
 import { NodeNet } from '../../../src/env/net/node-net.js';
 import { createNodeEnv } from '../../../src/env/node-env.js';
-import { serveRpc } from '../../../src/rpc/net/server.js';
-import { FakeService } from '../../rpc/rpc-world.js';
+import { connectWithEnv } from '../../../src/library/client/index.js';
+import { FakeService } from '../../cluster/rpc/rpc-world.js';
 
 const pem = (name: string): Buffer => readFileSync(`test/support/tls/${name}.pem`);
 const [cert, key, expired] = [pem('cert'), pem('key'), pem('expired')];

@@ -3,10 +3,10 @@
 import childProcess from 'node:child_process';
 import { setEnvironmentData } from 'node:worker_threads';
 import { afterEach, expect, it, vi } from 'vitest';
-import { openBytes } from '../../../src/api/open-bytes.js';
 import { holderState, ownLockRecord } from '../../../src/env/lock/lock-record.js';
 import { createNodeHost } from '../../../src/env/node-host.js';
-import { createSimEnv } from '../../../src/sim/env/sim-env.js';
+import { openBytes } from '../../../src/library/embedded/open-bytes.js';
+import { createSimEnv } from '../../../src/tools/sim/env/sim-env.js';
 
 const PLATFORM = process.platform;
 

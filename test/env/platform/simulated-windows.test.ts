@@ -7,7 +7,7 @@ import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { makeDirectorySteps } from '../../../src/engine/files/durable-directory.js';
 import { tableName } from '../../../src/engine/files/file-names.js';
 import { checkWorkdir } from '../../../src/engine/inspect/check-workdir.js';
-import { MemFs } from '../../../src/sim/env/mem-fs.js';
+import { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
 import { BACKUPS, openOn, restoredRows, rowsOf } from '../../backup/backup-fixture.js';
 import { type PlatformName, PLATFORMS } from '../../support/platforms.js';
 

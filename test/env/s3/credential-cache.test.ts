@@ -4,7 +4,7 @@ import { inspect } from 'node:util';
 import { expect, it } from 'vitest';
 import { SILENT_LOG } from '../../../src/base/env.js';
 import { CredentialCache, functionProvider, PROVIDER_TIMEOUT_MS } from '../../../src/env/s3/credential-cache.js';
-import { SimClock } from '../../../src/sim/env/sim-clock.js';
+import { SimClock } from '../../../src/tools/sim/env/sim-clock.js';
 import { drive } from '../../backup/log/log-fixture.js';
 
 const MINUTE = 60_000;

@@ -6,8 +6,8 @@
 import { expect, it } from 'vitest';
 import { hasCode } from '../../../src/base/errors.js';
 import { LEASE_MS, LeaseLock, type LockObjects, RENEW_MS } from '../../../src/env/s3/lease-lock.js';
-import { SimClock } from '../../../src/sim/env/sim-clock.js';
-import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
+import { SimClock } from '../../../src/tools/sim/env/sim-clock.js';
+import { createSimEnv, type SimEnv } from '../../../src/tools/sim/env/sim-env.js';
 import { repetitions } from '../../support/depth.js';
 
 /** A client of the shared objects. Each request takes effect after a delay, and is answered after another. */

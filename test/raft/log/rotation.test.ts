@@ -5,13 +5,13 @@
 
 import { describe, expect, it } from 'vitest';
 import { IoError } from '../../../src/base/errors.js';
-import type { LogPosition } from '../../../src/log/record-log.js';
+import type { LogPosition } from '../../../src/base/record-log/record-log.js';
 import { Entry, HardState } from '../../../src/raft/core/index.js';
 import { RaftLogStore } from '../../../src/raft/log/raft-log-store.js';
-import { type CrashPolicy, KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
-import type { FaultRule } from '../../../src/sim/env/mem-faults.js';
-import type { MemFs } from '../../../src/sim/env/mem-fs.js';
-import { createSimEnv } from '../../../src/sim/env/sim-env.js';
+import { type CrashPolicy, KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../../src/tools/sim/env/mem-crash.js';
+import type { FaultRule } from '../../../src/tools/sim/env/mem-faults.js';
+import type { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
+import { createSimEnv } from '../../../src/tools/sim/env/sim-env.js';
 import { utf8 } from '../../support/utf8.js';
 
 /** Nothing stays in the cache, so every written entry is read from the place that its slot names. */

@@ -1,10 +1,10 @@
 /** A gateway on a simulated workdir that has users. */
 
-import type { Catalog } from '../../../src/auth/catalog.js';
+import type { Catalog } from '../../../src/base/auth/catalog.js';
 import { NODE_HASHES } from '../../../src/env/node-hashes.js';
-import { WorkdirUsers } from '../../../src/node/access/workdir-users.js';
 import type { GatewayConfigInput } from '../../../src/redis/config.js';
-import { type Access, KeptLog, passwordOf, withAccount } from '../../auth/catalogs.js';
+import { WorkdirUsers } from '../../../src/server/access/workdir-users.js';
+import { type Access, KeptLog, passwordOf, withAccount } from '../../base/auth/catalogs.js';
 import { serve, type Served } from '../backend/embedded/backend-fixture.js';
 import { request } from '../gateway-fixture.js';
 import { type Peer, Peers } from '../push/peers.js';

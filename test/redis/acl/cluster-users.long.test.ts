@@ -1,20 +1,20 @@
 /** The users of a simulated cluster, through gateways on machines of their own. */
 
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { NO_CATALOG } from '../../../src/auth/catalog-codec.js';
-import { grantRole, removeUser, revokeRole } from '../../../src/auth/catalog-edits.js';
+import { NO_CATALOG } from '../../../src/base/auth/catalog-codec.js';
+import { grantRole, removeUser, revokeRole } from '../../../src/base/auth/catalog-edits.js';
 import { NokvError } from '../../../src/base/errors.js';
-import { AdminSession } from '../../../src/client/admin/admin-session.js';
-import type { Credentials } from '../../../src/client/credentials.js';
-import { reachCluster } from '../../../src/client/reach-cluster.js';
+import { RecordExchange } from '../../../src/cluster/rpc/net/record-exchange.js';
 import { SCRIPT_TOOLS } from '../../../src/env/script-tools.js';
-import { type LocalCatalog, openClusterUsers } from '../../../src/node/redis/cluster-users.js';
+import { AdminSession } from '../../../src/library/client/admin/admin-session.js';
+import type { Credentials } from '../../../src/library/client/credentials.js';
+import { reachCluster } from '../../../src/library/client/reach-cluster.js';
 import { ClusterBackend } from '../../../src/redis/backend/cluster/cluster-backend.js';
 import { DATA_COMMANDS } from '../../../src/redis/commands/data-commands.js';
 import { GatewayConfig } from '../../../src/redis/config.js';
 import { Gateway } from '../../../src/redis/gateway.js';
-import { RecordExchange } from '../../../src/rpc/net/record-exchange.js';
-import { credentialsOf, SECRET, SecuredWorld } from '../../node/access/secured-world.js';
+import { type LocalCatalog, openClusterUsers } from '../../../src/server/redis/cluster-users.js';
+import { credentialsOf, SECRET, SecuredWorld } from '../../server/access/secured-world.js';
 import { FACTS } from '../gateway-fixture.js';
 import { MemClient } from '../mem-net.js';
 import { Peer } from '../push/peers.js';

@@ -1,7 +1,7 @@
 /** Which callers of a gateway's metrics port may learn the names of its keys. */
 
 import { expect, it } from 'vitest';
-import { passwordOf } from '../../auth/catalogs.js';
+import { passwordOf } from '../../base/auth/catalogs.js';
 import { withUsers } from './acl-fixture.js';
 
 it('only a caller who could read every key over Redis may see their names', async () => {

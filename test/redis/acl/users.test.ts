@@ -1,8 +1,8 @@
 /** Logins, the ACL commands and revocations on a workdir. */
 
 import { describe, expect, it } from 'vitest';
-import { addPassword, dropOldPasswords, revokePrefix } from '../../../src/auth/catalog-edits.js';
-import { passwordOf } from '../../auth/catalogs.js';
+import { addPassword, dropOldPasswords, revokePrefix } from '../../../src/base/auth/catalog-edits.js';
+import { passwordOf } from '../../base/auth/catalogs.js';
 import { killAndServe } from '../backend/embedded/backend-fixture.js';
 import { request } from '../gateway-fixture.js';
 import { call, withUsers } from './acl-fixture.js';

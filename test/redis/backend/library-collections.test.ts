@@ -1,15 +1,15 @@
 /** Both backends leave the collections of the library alone, and keep the Redis keys that resemble their rows. */
 
 import { describe, expect, it } from 'vitest';
+import { SYSTEM_FAMILY } from '../../../src/base/arguments/families.js';
 import { splitCollectionKey } from '../../../src/base/rows/collection-key.js';
-import { ClusterClient } from '../../../src/client/cluster-client.js';
 import { createNodeEnv } from '../../../src/env/node-env.js';
+import { ClusterClient } from '../../../src/library/client/cluster-client.js';
 import { ALL_KEYS, type Backend } from '../../../src/redis/backend.js';
 import { openEmbeddedBackend } from '../../../src/redis/backend/embedded/embedded-backend.js';
 import { COUNT_KEY, encodeCount, noCounts } from '../../../src/redis/backend/embedded/layout.js';
 import { FIRST_PAGE, keyPageAt } from '../../../src/redis/cache/key-pages.js';
 import { keyOfRow, rowKeyOf } from '../../../src/redis/keyspace/row-keys.js';
-import { SYSTEM_FAMILY } from '../../../src/requests/families.js';
 import { storedKey } from '../../conformance/forms.js';
 import { openSim } from '../../engine/db-fixture.js';
 import { hexOf, markedHashes } from '../../support/marked-hashes.js';

@@ -8,7 +8,7 @@ import {
   SLOW_WAIT_MS_MAX,
   WorkerSlots,
 } from '../../../src/redis/backend/worker/worker-slots.js';
-import { SimClock } from '../../../src/sim/env/sim-clock.js';
+import { SimClock } from '../../../src/tools/sim/env/sim-clock.js';
 
 /** Submits commands that run until they are ended. A name that begins with `slow` makes a command slow. */
 function submit(...names: string[]) {

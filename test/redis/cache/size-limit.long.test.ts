@@ -1,8 +1,8 @@
 /** maxmemory on a workdir. */
 
 import { describe, expect, it } from 'vitest';
-import { cacheOptionsOf } from '../../../src/node/redis/cache-options.js';
 import type { EvictionPolicy } from '../../../src/redis/cache/settings.js';
+import { cacheOptionsOf } from '../../../src/server/redis/cache-options.js';
 import { embedded } from '../push/peers.js';
 import { existing, infoField, keys, OOM, setAll, untilUsed, VALUE } from './cache-fixture.js';
 

@@ -1,7 +1,7 @@
 /** A simulated cluster of three stores, with Redis gateways on machines of their own. */
 
-import { reachCluster } from '../../../src/client/reach-cluster.js';
 import { SCRIPT_TOOLS } from '../../../src/env/script-tools.js';
+import { reachCluster } from '../../../src/library/client/reach-cluster.js';
 import { ClusterBackend } from '../../../src/redis/backend/cluster/cluster-backend.js';
 import { GatewayLink } from '../../../src/redis/backend/relay/gateway-link.js';
 import { DATA_COMMANDS } from '../../../src/redis/commands/data-commands.js';

@@ -1,4 +1,4 @@
-// The workloads and their operations, as in src/bench/workloads.ts, choosers.ts and draw.ts.
+// The workloads and their operations, as in src/tools/bench/workloads.ts, choosers.ts and draw.ts.
 
 package main
 

@@ -1,4 +1,4 @@
-// Runs one timed phase, as src/bench/phase.ts does. Each client is a goroutine with one operation in flight.
+// Runs one timed phase, as src/tools/bench/phase.ts does. Each client is a goroutine with one operation in flight.
 
 package main
 

@@ -1,4 +1,4 @@
-// Keys and values, as in src/bench/keys.ts and values.ts. All are made before the timing starts.
+// Keys and values, as in src/tools/bench/keys.ts and values.ts. All are made before the timing starts.
 
 package main
 

@@ -4,9 +4,9 @@
  * `ifVersion`.
  */
 
-import { connect } from '../../../../src/client/index.js';
-import { Counts } from '../../../../src/sim/counts.js';
-import { burst, Counters } from '../../../../src/sim/scenarios/atomic/counters.js';
+import { connect } from '../../../../src/library/client/index.js';
+import { Counts } from '../../../../src/tools/sim/counts.js';
+import { burst, Counters } from '../../../../src/tools/sim/scenarios/atomic/counters.js';
 import { injectFaults, type KillSettings } from '../inject.js';
 import { Load } from '../load.js';
 import { check, checkEqual, range, type Run } from '../run.js';

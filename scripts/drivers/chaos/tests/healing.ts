@@ -4,9 +4,9 @@
  */
 
 import { fileURLToPath } from 'node:url';
-import { ClusterAdmin } from '../../../../src/client/admin/cluster-admin.js';
-import { observedRegions } from '../../../../src/client/admin/cluster-status.js';
-import { healthProblem } from '../../../../src/diagnose/readiness.js';
+import { ClusterAdmin } from '../../../../src/library/client/admin/cluster-admin.js';
+import { observedRegions } from '../../../../src/library/client/admin/cluster-status.js';
+import { healthProblem } from '../../../../src/tools/diagnose/readiness.js';
 import type { Cluster } from '../../../lib/cluster.js';
 import { addressOf } from '../../../lib/proxy.js';
 import { type Db, Load } from '../load.js';

@@ -3,8 +3,8 @@
  * linearizable.
  */
 
-import { History } from '../../../../src/sim/check/history.js';
-import type { RegisterCall } from '../../../../src/sim/check/register.js';
+import { History } from '../../../../src/tools/sim/check/history.js';
+import type { RegisterCall } from '../../../../src/tools/sim/check/register.js';
 import { injectFaults } from '../inject.js';
 import { type Client, type Db, Load } from '../load.js';
 import { check, codeOf, type Random, range, type Run } from '../run.js';

@@ -1,7 +1,7 @@
 /** Clients request timestamps from three PD members, while the leader is killed, frozen and partitioned. */
 
-import { PdLink } from '../../../../src/pd/link/pd-link.js';
-import { TimestampJudge } from '../../../../test/pd/timestamp-judge.js';
+import { PdLink } from '../../../../src/cluster/pd/link/pd-link.js';
+import { TimestampJudge } from '../../../../test/cluster/pd/timestamp-judge.js';
 import { type Node, QUIET_ENV } from '../../../lib/cluster.js';
 import { addressOf } from '../../../lib/proxy.js';
 import { injectFaults } from '../inject.js';

@@ -5,9 +5,12 @@
 import type { Clock, Env, Random } from '../../../base/env.js';
 import { FailureBackoff } from '../../../base/failure-backoff.js';
 import { AMPLE_MEMORY } from '../../../base/memory-size.js';
-import type { ClusterCalls } from '../../../client/cluster-calls.js';
+import {
+  CLUSTER_VERSION_OF_PROTOCOL_4,
+  CLUSTER_VERSION_OF_PROTOCOL_5,
+} from '../../../cluster/rpc/messages/cluster-record.js';
 import { WaitLines } from '../../../engine/txn/wait-lines.js';
-import { CLUSTER_VERSION_OF_PROTOCOL_4, CLUSTER_VERSION_OF_PROTOCOL_5 } from '../../../rpc/messages/cluster-record.js';
+import type { ClusterCalls } from '../../../library/client/cluster-calls.js';
 import type { CursorStore, Lookups } from '../../backend.js';
 import { ClusterReader } from './cluster-reader.js';
 import {

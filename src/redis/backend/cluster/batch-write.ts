@@ -5,8 +5,8 @@
 
 import { EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import type { RowRange } from '../../../base/key-range.js';
+import type { RowOperation, Unchanged, WriteCall } from '../../../cluster/rpc/messages/kv.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
-import type { RowOperation, Unchanged, WriteCall } from '../../../rpc/messages/kv.js';
 import { NO_EXPIRY, type Stamp } from '../../backend.js';
 import { databasesIn, exclusiveSpansOf, hasDatabase } from '../../keyspace/row-keys.js';
 import type { Change, Changes } from './changes.js';

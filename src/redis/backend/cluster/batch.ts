@@ -23,15 +23,15 @@
  */
 
 import { ConflictError, NokvError } from '../../../base/errors.js';
-import { resultOf } from '../../../client/cluster-calls.js';
-import { isTooMuchToClear } from '../../../client/range-deletes.js';
-import { EvaluationTime, STALE_TIME } from '../../../client/routing/evaluation-time.js';
-import { ManagedAttempt } from '../../../client/txn/managed-attempt.js';
-import { Contention } from '../../../client/write/contention.js';
+import type { Result } from '../../../cluster/rpc/messages/calls.js';
+import { WRITE_BYTES_MAX, type WriteCall } from '../../../cluster/rpc/messages/kv.js';
 import { type Attempted, runAttempts } from '../../../engine/txn/attempts.js';
 import type { Ticket } from '../../../engine/txn/wait-lines.js';
-import type { Result } from '../../../rpc/messages/calls.js';
-import { WRITE_BYTES_MAX, type WriteCall } from '../../../rpc/messages/kv.js';
+import { resultOf } from '../../../library/client/cluster-calls.js';
+import { isTooMuchToClear } from '../../../library/client/range-deletes.js';
+import { EvaluationTime, STALE_TIME } from '../../../library/client/routing/evaluation-time.js';
+import { ManagedAttempt } from '../../../library/client/txn/managed-attempt.js';
+import { Contention } from '../../../library/client/write/contention.js';
 import { CHANGED } from '../../backend.js';
 import { isOwnershipRow } from '../../keyspace/ownership.js';
 import type { BatchHost } from './batch-host.js';

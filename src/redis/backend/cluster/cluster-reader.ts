@@ -6,12 +6,12 @@
 import { compareArrays, EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import { MIB } from '../../../base/limits.js';
 import { collectionSpanOf } from '../../../base/rows/foreign-keys.js';
-import { type ClusterCalls, resultOf } from '../../../client/cluster-calls.js';
+import { LEAD_MS_MAX } from '../../../cluster/raftstore/time/node-clocks.js';
+import type { Result } from '../../../cluster/rpc/messages/calls.js';
+import type { FoundRow, FoundValue, ReadSnapshot, ScanCall } from '../../../cluster/rpc/messages/kv.js';
 import { keyAfter } from '../../../engine/key-range.js';
 import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM } from '../../../engine/key.js';
-import { LEAD_MS_MAX } from '../../../raftstore/time/node-clocks.js';
-import type { Result } from '../../../rpc/messages/calls.js';
-import type { FoundRow, FoundValue, ReadSnapshot, ScanCall } from '../../../rpc/messages/kv.js';
+import { type ClusterCalls, resultOf } from '../../../library/client/cluster-calls.js';
 import { NO_EXPIRY } from '../../backend.js';
 import { exclusiveSpansOf, rowAfter, type RowSpan, spansOf } from '../../keyspace/row-keys.js';
 import { EMPTY_KEY } from '../embedded/layout.js';

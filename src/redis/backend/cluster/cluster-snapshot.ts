@@ -5,7 +5,7 @@
  */
 
 import { NokvError } from '../../../base/errors.js';
-import type { ReadSnapshot } from '../../../rpc/messages/kv.js';
+import type { ReadSnapshot } from '../../../cluster/rpc/messages/kv.js';
 import type { Snapshot, View } from '../../backend.js';
 import type { BatchHost } from './batch-host.js';
 import { Changes } from './changes.js';

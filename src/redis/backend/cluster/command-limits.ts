@@ -4,7 +4,7 @@
 
 import { KIB, MIB } from '../../../base/limits.js';
 import type { MemorySize } from '../../../base/memory-size.js';
-import { WRITE_BYTES_MAX, WRITE_OPERATIONS_MAX } from '../../../rpc/messages/kv.js';
+import { WRITE_BYTES_MAX, WRITE_OPERATIONS_MAX } from '../../../cluster/rpc/messages/kv.js';
 import { TOO_MANY_ROWS, tooLargeForCluster } from '../../keyspace/write-limit.js';
 import type { AbortedError } from '../../protocol/reply.js';
 import type { Changes } from './changes.js';

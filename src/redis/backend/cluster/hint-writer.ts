@@ -9,7 +9,7 @@
 
 import type { Clock } from '../../../base/env.js';
 import { hasCode } from '../../../base/errors.js';
-import type { ClusterCalls } from '../../../client/cluster-calls.js';
+import type { ClusterCalls } from '../../../library/client/cluster-calls.js';
 import { type Hint, NO_EXPIRY, watchName } from '../../backend.js';
 import { bytesOf, operationOf } from './batch-write.js';
 

@@ -7,9 +7,9 @@
  */
 
 import { intersectRanges, isEmptyRange } from '../../../base/key-range.js';
+import type { Unchanged } from '../../../cluster/rpc/messages/kv.js';
 import { keyAfter } from '../../../engine/key-range.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
-import type { Unchanged } from '../../../rpc/messages/kv.js';
 import { NO_EXPIRY } from '../../backend.js';
 import { databasesIn, spansOf } from '../../keyspace/row-keys.js';
 import type { KeyRun } from './snapshot-reads.js';

@@ -12,11 +12,11 @@
 
 import { NokvError } from '../../../base/errors.js';
 import { MIB } from '../../../base/limits.js';
-import { type ClusterCalls, resultOf } from '../../../client/cluster-calls.js';
-import { isTooMuchToClear } from '../../../client/range-deletes.js';
-import { clearRange } from '../../../client/ranges.js';
+import { CLEAR_BYTES_MAX, CLEAR_ROWS_MAX, type Unchanged, type WriteCall } from '../../../cluster/rpc/messages/kv.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
-import { CLEAR_BYTES_MAX, CLEAR_ROWS_MAX, type Unchanged, type WriteCall } from '../../../rpc/messages/kv.js';
+import { type ClusterCalls, resultOf } from '../../../library/client/cluster-calls.js';
+import { isTooMuchToClear } from '../../../library/client/range-deletes.js';
+import { clearRange } from '../../../library/client/ranges.js';
 import { watchName } from '../../backend.js';
 import { databaseOf, hasDatabase } from '../../keyspace/row-keys.js';
 import { tooLargeForCluster } from '../../keyspace/write-limit.js';

@@ -3,7 +3,7 @@
  */
 
 import { EMPTY_BYTES } from '../../../base/bytes/bytes.js';
-import type { ClusterCalls } from '../../../client/cluster-calls.js';
+import type { ClusterCalls } from '../../../library/client/cluster-calls.js';
 import type { KeyspaceView, Stamp } from '../../backend.js';
 import type { Postponed } from '../../postponed.js';
 import { rowKeyIn } from './cluster-reader.js';

@@ -6,8 +6,8 @@
 import { MIB } from '../../../base/limits.js';
 import { FAMILY_DEFAULT } from '../../../base/rows/family-bytes.js';
 import { COLLECTIONS_RANGE } from '../../../base/rows/foreign-keys.js';
-import { type ClusterCalls, resultOf } from '../../../client/cluster-calls.js';
-import type { RowOperation, ScanCall } from '../../../rpc/messages/kv.js';
+import type { RowOperation, ScanCall } from '../../../cluster/rpc/messages/kv.js';
+import { type ClusterCalls, resultOf } from '../../../library/client/cluster-calls.js';
 import { watchName } from '../../backend.js';
 import { databaseOf, rowAfter } from '../../keyspace/row-keys.js';
 

@@ -5,8 +5,8 @@
  */
 
 import { hasCode, type NokvError } from '../../../base/errors.js';
-import { type ClusterCalls, isSnapshotUnavailable } from '../../../client/cluster-calls.js';
-import type { ReadSnapshot } from '../../../rpc/messages/kv.js';
+import type { ReadSnapshot } from '../../../cluster/rpc/messages/kv.js';
+import { type ClusterCalls, isSnapshotUnavailable } from '../../../library/client/cluster-calls.js';
 
 /** PD counts as unavailable if it gives no timestamp within this time, unless it is known to be slow. */
 const TIMEOUT_MS = 500;

@@ -5,8 +5,8 @@
 
 import { compareArrays } from '../../../base/bytes/bytes.js';
 import { KEY_BYTES_MAX } from '../../../base/limits.js';
-import type { Contention } from '../../../client/write/contention.js';
-import type { ReadSnapshot } from '../../../rpc/messages/kv.js';
+import type { ReadSnapshot } from '../../../cluster/rpc/messages/kv.js';
+import type { Contention } from '../../../library/client/write/contention.js';
 import { type KeyCounts, type StoredValue, watchName } from '../../backend.js';
 
 /** A view throws this to abort a closure. One shared instance avoids the cost of capturing a stack trace. */

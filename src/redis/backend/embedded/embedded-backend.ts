@@ -12,6 +12,7 @@
  * key counts and the cached pages of collections are wrong until the next open. See docs/internals/redis.md.
  */
 
+import { nameOfFamily } from '../../../base/arguments/families.js';
 import { assert } from '../../../base/assert.js';
 import { EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import type { Clock, Env } from '../../../base/env.js';
@@ -25,7 +26,6 @@ import { encodeKey } from '../../../engine/key.js';
 import type { Durability } from '../../../engine/options.js';
 import type { EntryReader } from '../../../engine/read/entry-reader.js';
 import { AT_END, AT_KEY } from '../../../engine/read/key-walk.js';
-import { nameOfFamily } from '../../../requests/families.js';
 import {
   type ALL_KEYS,
   type Backend,

@@ -10,12 +10,12 @@
  * The index changes in the same batch as the keys, so the count is exact at any point.
  */
 
+import { SYSTEM_FAMILY } from '../../../base/arguments/families.js';
 import { EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import { KIND_DELETE, KIND_PUT, NO_EXPIRY } from '../../../engine/entry.js';
 import { FAMILY_SYSTEM } from '../../../engine/key.js';
 import type { EntryReader } from '../../../engine/read/entry-reader.js';
 import { AT_END, AT_GONE, AT_KEY, type KeyWalk } from '../../../engine/read/key-walk.js';
-import { SYSTEM_FAMILY } from '../../../requests/families.js';
 import { EMPTY_KEY, EXPIRING, expiryBound, expiryKey, expiryOfIndexKey, KEYS } from './layout.js';
 import { PASSED_MAX } from './live-keys.js';
 import type { PendingWrite } from './pending-write.js';

@@ -1,8 +1,8 @@
 /** Recognizes the rows of Redis values whose layout needs workdir format 5 or cluster version 2. */
 
+import type { BatchInput } from '../../../base/arguments/types.js';
 import { NokvError } from '../../../base/errors.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
-import type { BatchInput } from '../../../requests/types.js';
 import { NO_EXPIRY } from '../../backend.js';
 import { isLocalId } from '../../keyspace/element-keys.js';
 import { idOfValue, isChunkedHead, isHead } from '../../keyspace/head.js';

@@ -9,9 +9,9 @@
 
 import { NokvError, TimeoutError } from '../../../base/errors.js';
 import { MIB } from '../../../base/limits.js';
-import { resultOf } from '../../../client/cluster-calls.js';
-import { type LockInfo, lockOf } from '../../../client/routing/lock-resolver.js';
-import { EVALUATOR_REDIS } from '../../../rpc/messages/execute.js';
+import { EVALUATOR_REDIS } from '../../../cluster/rpc/messages/execute.js';
+import { resultOf } from '../../../library/client/cluster-calls.js';
+import { type LockInfo, lockOf } from '../../../library/client/routing/lock-resolver.js';
 import { CHANGED } from '../../backend.js';
 import type { Reply } from '../../protocol/reply.js';
 import type { RemoteOrigin, RemoteRequest } from '../../remote/remote-run.js';

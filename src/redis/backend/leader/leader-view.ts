@@ -5,7 +5,7 @@
 
 import type { Random } from '../../../base/env.js';
 import { MIB } from '../../../base/limits.js';
-import type { LeaderRows } from '../../../raftstore/execute/evaluator.js';
+import type { LeaderRows } from '../../../cluster/raftstore/execute/evaluator.js';
 import {
   COUNT_NONE,
   type Counting,

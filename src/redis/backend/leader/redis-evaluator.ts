@@ -14,7 +14,12 @@
 import type { Env } from '../../../base/env.js';
 import { NokvError } from '../../../base/errors.js';
 import { KIB, MIB } from '../../../base/limits.js';
-import { type Evaluation, type Evaluator, type LeaderRows, RESERVED } from '../../../raftstore/execute/evaluator.js';
+import {
+  type Evaluation,
+  type Evaluator,
+  type LeaderRows,
+  RESERVED,
+} from '../../../cluster/raftstore/execute/evaluator.js';
 import type { Hint } from '../../backend.js';
 import type { Reply } from '../../protocol/reply.js';
 import { ProgramRunner, SCRIPT_MISSING } from '../../remote/program-runner.js';

@@ -8,11 +8,11 @@ import type { Env, Timer } from '../../../base/env.js';
 import type { RowRange } from '../../../base/key-range.js';
 import { MIB } from '../../../base/limits.js';
 import { AMPLE_MEMORY } from '../../../base/memory-size.js';
-import type { ReachedCluster } from '../../../client/reach-cluster.js';
-import { WatchCalls } from '../../../client/watch/watch-calls.js';
+import type { ChangedRow } from '../../../cluster/rpc/messages/changes.js';
 import { keyAfter, keyRangeOf } from '../../../engine/key-range.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
-import type { ChangedRow } from '../../../rpc/messages/changes.js';
+import type { ReachedCluster } from '../../../library/client/reach-cluster.js';
+import { WatchCalls } from '../../../library/client/watch/watch-calls.js';
 import { watchName } from '../../backend.js';
 import {
   DATABASES,

@@ -6,9 +6,9 @@
 
 import type { Timer } from '../../../base/env.js';
 import { MIB } from '../../../base/limits.js';
-import { resultOf } from '../../../client/cluster-calls.js';
+import type { ChangedRow } from '../../../cluster/rpc/messages/changes.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
-import type { ChangedRow } from '../../../rpc/messages/changes.js';
+import { resultOf } from '../../../library/client/cluster-calls.js';
 import { NO_EXPIRY, watchName } from '../../backend.js';
 import { databaseOf, NO_DATABASE, rowAfter, type RowSpan } from '../../keyspace/row-keys.js';
 import { Subscriber, type RelayHost, type RowListener } from './subscriber.js';

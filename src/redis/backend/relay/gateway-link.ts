@@ -2,17 +2,17 @@
 
 import type { Clock, Env } from '../../../base/env.js';
 import { MIB } from '../../../base/limits.js';
-import { observedRegions } from '../../../client/admin/cluster-status.js';
-import { ClusterCalls, resultOf } from '../../../client/cluster-calls.js';
-import type { ReachedCluster } from '../../../client/reach-cluster.js';
-import { CallQueue } from '../../../client/routing/call-queue.js';
-import type { Nodes } from '../../../client/routing/nodes.js';
+import { isWildcard } from '../../../cluster/rpc/address.js';
+import type { Condition, RowOperation, ScanResult } from '../../../cluster/rpc/messages/kv.js';
+import type { RegionStatus } from '../../../cluster/rpc/messages/status.js';
+import { isPdStore } from '../../../cluster/rpc/pd-region.js';
 import { keyRangeOf } from '../../../engine/key-range.js';
 import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM } from '../../../engine/key.js';
-import { isWildcard } from '../../../rpc/address.js';
-import type { Condition, RowOperation, ScanResult } from '../../../rpc/messages/kv.js';
-import type { RegionStatus } from '../../../rpc/messages/status.js';
-import { isPdStore } from '../../../rpc/pd-region.js';
+import { observedRegions } from '../../../library/client/admin/cluster-status.js';
+import { ClusterCalls, resultOf } from '../../../library/client/cluster-calls.js';
+import type { ReachedCluster } from '../../../library/client/reach-cluster.js';
+import { CallQueue } from '../../../library/client/routing/call-queue.js';
+import type { Nodes } from '../../../library/client/routing/nodes.js';
 import { watchName } from '../../backend.js';
 import type { ClusterLink, ListedRow, ReplicaCounts, Replication, SharedRows } from '../../group/cluster-link.js';
 import { isLoopback } from '../../group/loopback.js';

@@ -6,12 +6,12 @@
 import type { Clock, Log, Timer } from '../../../base/env.js';
 import { ClosedError } from '../../../base/errors.js';
 import type { RowRange } from '../../../base/key-range.js';
-import type { ClusterCalls } from '../../../client/cluster-calls.js';
-import type { PendingCall } from '../../../client/routing/pending-call.js';
-import { LockBypass } from '../../../client/watch/lock-bypass.js';
-import { type Part, RangeFeed } from '../../../client/watch/range-feed.js';
-import type { Watcher, WatchCalls } from '../../../client/watch/watch-calls.js';
-import type { ChangedRow } from '../../../rpc/messages/changes.js';
+import type { ChangedRow } from '../../../cluster/rpc/messages/changes.js';
+import type { ClusterCalls } from '../../../library/client/cluster-calls.js';
+import type { PendingCall } from '../../../library/client/routing/pending-call.js';
+import { LockBypass } from '../../../library/client/watch/lock-bypass.js';
+import { type Part, RangeFeed } from '../../../library/client/watch/range-feed.js';
+import type { Watcher, WatchCalls } from '../../../library/client/watch/watch-calls.js';
 
 /** The pause before a restart, after an error from which the feed cannot recover by itself. */
 const RESTART_MS = 1000;

@@ -5,7 +5,7 @@
 
 import type { Env } from '../../../base/env.js';
 import { AMPLE_MEMORY } from '../../../base/memory-size.js';
-import type { ReachedCluster } from '../../../client/reach-cluster.js';
+import type { ReachedCluster } from '../../../library/client/reach-cluster.js';
 import { CHANGED, type KeyspaceView } from '../../backend.js';
 import { Postponed } from '../../postponed.js';
 import { withMatchBudget } from '../../protocol/glob-pattern.js';

@@ -5,16 +5,16 @@
 
 import { expect, it, vi } from 'vitest';
 import { Prng } from '../../../../src/base/prng.js';
-import { reachCluster } from '../../../../src/client/reach-cluster.js';
-import { RUNNING_MAX } from '../../../../src/client/routing/call-queue.js';
+import { refusedFor } from '../../../../src/cluster/raftstore/responses.js';
+import { timestampRefused } from '../../../../src/cluster/raftstore/txn/prewrite.js';
 import { FAMILY_DEFAULT } from '../../../../src/engine/key.js';
 import { reservedConflict } from '../../../../src/engine/shown-key.js';
-import { refusedFor } from '../../../../src/raftstore/responses.js';
-import { timestampRefused } from '../../../../src/raftstore/txn/prewrite.js';
+import { reachCluster } from '../../../../src/library/client/reach-cluster.js';
+import { RUNNING_MAX } from '../../../../src/library/client/routing/call-queue.js';
 import { CHANGED, type KeyspaceView } from '../../../../src/redis/backend.js';
 import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
-import { SeedHooks } from '../../../../src/sim/hooks.js';
-import { intercept } from '../../../client/support/intercept.js';
+import { SeedHooks } from '../../../../src/tools/sim/hooks.js';
+import { intercept } from '../../../library/client/support/intercept.js';
 import { startCluster } from '../../../support/simulated-cluster.js';
 import { text } from '../../../support/utf8.js';
 

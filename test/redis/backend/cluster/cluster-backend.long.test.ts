@@ -1,11 +1,11 @@
 /** The gateway's store on a cluster: several gateways at once, and what each promises. */
 
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { Contention } from '../../../../src/client/write/contention.js';
+import { CLUSTER_VERSION_MAX } from '../../../../src/cluster/rpc/messages/cluster-record.js';
+import { Contention } from '../../../../src/library/client/write/contention.js';
 import type { KeyspaceView, Stamp, View } from '../../../../src/redis/backend.js';
 import { ALL_KEYS, CHANGED, watchName } from '../../../../src/redis/backend.js';
 import type { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
-import { CLUSTER_VERSION_MAX } from '../../../../src/rpc/messages/cluster-record.js';
 import { IS_FULL } from '../../../support/depth.js';
 import { bytes } from '../embedded/backend-fixture.js';
 import { OneNodeCluster } from './cluster-fixture.js';

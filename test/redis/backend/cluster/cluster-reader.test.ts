@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { ClusterCalls } from '../../../../src/client/cluster-calls.js';
+import type { ClusterCalls } from '../../../../src/library/client/cluster-calls.js';
 import { ClusterReader } from '../../../../src/redis/backend/cluster/cluster-reader.js';
 
 it('estimates no time before a leader has reported one, although the process has just started', () => {

@@ -2,7 +2,7 @@
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
-import { Commit } from '../../../../src/client/write/two-phase-commit.js';
+import { Commit } from '../../../../src/library/client/write/two-phase-commit.js';
 import { ALL_KEYS, NO_EXPIRY, type View } from '../../../../src/redis/backend.js';
 import { patch } from '../../../support/patch.js';
 import { bytes } from '../embedded/backend-fixture.js';

@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import type { Env } from '../../../../src/base/env.js';
 import { MIB } from '../../../../src/base/limits.js';
 import { AMPLE_MEMORY } from '../../../../src/base/memory-size.js';
-import type { ClusterCalls } from '../../../../src/client/cluster-calls.js';
+import type { ClusterCalls } from '../../../../src/library/client/cluster-calls.js';
 import { NO_EXPIRY, type View } from '../../../../src/redis/backend.js';
 import { BatchHost } from '../../../../src/redis/backend/cluster/batch-host.js';
 import { Batch } from '../../../../src/redis/backend/cluster/batch.js';

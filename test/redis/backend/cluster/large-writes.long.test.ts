@@ -3,13 +3,13 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { type Env, SILENT_LOG } from '../../../../src/base/env.js';
 import { GIB } from '../../../../src/base/limits.js';
-import { Commit } from '../../../../src/client/write/two-phase-commit.js';
 import { createNodeEnv } from '../../../../src/env/node-env.js';
+import { Commit } from '../../../../src/library/client/write/two-phase-commit.js';
 import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
 import { reportMemory } from '../../../../src/redis/backend/worker/worker-slots.js';
 import type { GatewayConfigInput } from '../../../../src/redis/config.js';
 import type { KeyListener } from '../../../../src/redis/relay.js';
-import { inlineWorkers } from '../../../../src/sim/nodes/gateway.js';
+import { inlineWorkers } from '../../../../src/tools/sim/nodes/gateway.js';
 import { patch } from '../../../support/patch.js';
 import { Peers } from '../../push/peers.js';
 import { OneNodeCluster } from './cluster-fixture.js';

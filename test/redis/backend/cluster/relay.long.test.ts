@@ -3,8 +3,8 @@
 import { describe, expect, it, vi } from 'vitest';
 import { SILENT_LOG } from '../../../../src/base/env.js';
 import { NokvError } from '../../../../src/base/errors.js';
-import { WatchCalls } from '../../../../src/client/watch/watch-calls.js';
 import { createNodeEnv } from '../../../../src/env/node-env.js';
+import { WatchCalls } from '../../../../src/library/client/watch/watch-calls.js';
 import { Peers } from '../../push/peers.js';
 import { OneNodeCluster } from './cluster-fixture.js';
 

@@ -3,10 +3,10 @@
 import { describe, expect, it, vi } from 'vitest';
 import { SILENT_LOG } from '../../../../src/base/env.js';
 import { ConflictError, NokvError, TimeoutError } from '../../../../src/base/errors.js';
+import type { Result } from '../../../../src/cluster/rpc/messages/calls.js';
+import { CLEAR_REFUSED, type WriteCall } from '../../../../src/cluster/rpc/messages/kv.js';
 import { createNodeEnv } from '../../../../src/env/node-env.js';
 import { rowKeyOf } from '../../../../src/redis/keyspace/row-keys.js';
-import type { Result } from '../../../../src/rpc/messages/calls.js';
-import { CLEAR_REFUSED, type WriteCall } from '../../../../src/rpc/messages/kv.js';
 import { embedded, type Peer, Peers } from '../../push/peers.js';
 import { OneNodeCluster } from './cluster-fixture.js';
 

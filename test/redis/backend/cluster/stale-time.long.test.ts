@@ -3,15 +3,15 @@
  */
 
 import { expect, it, onTestFinished } from 'vitest';
-import { reachCluster } from '../../../../src/client/reach-cluster.js';
+import type { Call } from '../../../../src/cluster/rpc/messages/calls.js';
 import { SCRIPT_TOOLS } from '../../../../src/env/script-tools.js';
+import { reachCluster } from '../../../../src/library/client/reach-cluster.js';
 import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
 import { RedisEvaluator } from '../../../../src/redis/backend/leader/redis-evaluator.js';
 import { DATA_COMMANDS } from '../../../../src/redis/commands/data-commands.js';
 import { GatewayConfig } from '../../../../src/redis/config.js';
 import { Gateway } from '../../../../src/redis/gateway.js';
-import type { Call } from '../../../../src/rpc/messages/calls.js';
-import { intercept, isCommitOf } from '../../../client/support/intercept.js';
+import { intercept, isCommitOf } from '../../../library/client/support/intercept.js';
 import { wrapMethod } from '../../../support/patch.js';
 import { startCluster } from '../../../support/simulated-cluster.js';
 import { text } from '../../../support/utf8.js';

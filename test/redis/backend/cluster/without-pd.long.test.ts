@@ -3,7 +3,7 @@
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { TimeoutError } from '../../../../src/base/errors.js';
-import { CallQueue } from '../../../../src/client/routing/call-queue.js';
+import { CallQueue } from '../../../../src/library/client/routing/call-queue.js';
 import { ALL_KEYS, watchName } from '../../../../src/redis/backend.js';
 import { Batch } from '../../../../src/redis/backend/cluster/batch.js';
 import type { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';

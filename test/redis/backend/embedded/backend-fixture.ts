@@ -4,7 +4,7 @@ import type { Db } from '../../../../src/engine/db.js';
 import type { OpenOptions } from '../../../../src/engine/options.js';
 import { ALL_KEYS } from '../../../../src/redis/backend.js';
 import { type EmbeddedBackend, openEmbeddedBackend } from '../../../../src/redis/backend/embedded/embedded-backend.js';
-import type { SimEnv } from '../../../../src/sim/env/sim-env.js';
+import type { SimEnv } from '../../../../src/tools/sim/env/sim-env.js';
 import { killAndReopen, openSim, reopen } from '../../../engine/db-fixture.js';
 
 export interface Served {

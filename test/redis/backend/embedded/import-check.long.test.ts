@@ -1,8 +1,8 @@
 import { expect, it, vi } from 'vitest';
 import type { Db } from '../../../../src/engine/db.js';
-import { encodeRow } from '../../../../src/transfer/lines/row-line.js';
-import { DbRows } from '../../../../src/transfer/rows/db-rows.js';
-import { importChecked } from '../../../transfer/import-rows.js';
+import { encodeRow } from '../../../../src/tools/json-lines/row-line.js';
+import { DbRows } from '../../../../src/tools/row-store/db-rows.js';
+import { importChecked } from '../../../tools/import/import-rows.js';
 import { run } from '../../keyspace/keyspace-fixture.js';
 import { ScriptFixture } from '../../scripting/script-fixture.js';
 import { serve, serveAgain } from './backend-fixture.js';

@@ -10,9 +10,9 @@ import { openDb } from '../../../../src/engine/db.js';
 import { startJob } from '../../../../src/engine/jobs.js';
 import { ALL_KEYS } from '../../../../src/redis/backend.js';
 import { type EmbeddedBackend, openEmbeddedBackend } from '../../../../src/redis/backend/embedded/embedded-backend.js';
-import type { MemFs } from '../../../../src/sim/env/mem-fs.js';
-import { SimClock } from '../../../../src/sim/env/sim-clock.js';
-import { createSimEnv, type SimEnv } from '../../../../src/sim/env/sim-env.js';
+import type { MemFs } from '../../../../src/tools/sim/env/mem-fs.js';
+import { SimClock } from '../../../../src/tools/sim/env/sim-clock.js';
+import { createSimEnv, type SimEnv } from '../../../../src/tools/sim/env/sim-env.js';
 import { TINY, WORKDIR } from '../../../engine/db-fixture.js';
 import { seeds } from '../../../support/depth.js';
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { WallTime } from '../../../../src/redis/backend/embedded/wall-time.js';
-import { SimClock } from '../../../../src/sim/env/sim-clock.js';
+import { SimClock } from '../../../../src/tools/sim/env/sim-clock.js';
 
 it('WallTime follows the wall clock, and continues by the monotonic clock when the wall clock is set back', () => {
   const clock = new SimClock(1_000_000);

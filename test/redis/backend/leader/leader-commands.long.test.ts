@@ -5,8 +5,8 @@
 
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { SILENT_LOG } from '../../../../src/base/env.js';
-import { CallQueue } from '../../../../src/client/routing/call-queue.js';
 import { createNodeEnv } from '../../../../src/env/node-env.js';
+import { CallQueue } from '../../../../src/library/client/routing/call-queue.js';
 import { Batch } from '../../../../src/redis/backend/cluster/batch.js';
 import { patch } from '../../../support/patch.js';
 import { checkPastExpiries } from '../../push/past-expiries.js';

@@ -1,0 +1,116 @@
+/**
+ * A request to PD, which is retried until a member responds or the timeout passes. Every such request is safe to
+ * repeat: a lost response at most wastes some timestamps or ids.
+ */
+
+import type { Timer } from '../../../base/env.js';
+import type { Call, Request, Result, RpcResponse } from '../../rpc/messages/calls.js';
+import type { PendingRequest } from '../../rpc/net/client-connection.js';
+import type { PdConnection } from './pd-connection.js';
+
+/** Receives the outcome of each attempt, and decides whether and where to retry. */
+export interface PdRequestOwner {
+  answered(request: PdRequest, answer: RpcResponse): void;
+  unanswered(request: PdRequest, reason: Error): void;
+}
+
+export abstract class PdRequest implements PendingRequest {
+  readonly #owner: PdRequestOwner;
+  /** The connection of the current attempt. `askedMs` is when that attempt was sent, in monotonic milliseconds. */
+  connection: PdConnection | undefined = undefined;
+  askedMs = 0;
+  attempts = 0;
+  /** The number of redirects that were followed without a pause. */
+  hops = 0;
+  timer: Timer | undefined = undefined;
+  isSettled = false;
+  lastFailure: Error | undefined = undefined;
+
+  constructor(owner: PdRequestOwner) {
+    this.#owner = owner;
+  }
+
+  /** Builds the call for an attempt, at the time when it is sent. */
+  protected abstract call(): Call;
+  abstract resolve(result: Result): void;
+  abstract reject(reason: Error): void;
+
+  request(): Request {
+    const call = this.call();
+    return { leftMs: 1000, regionId: 0, rangeVersion: 0, term: 0, requestId: undefined, call };
+  }
+
+  onResponse(response: RpcResponse): void {
+    this.#owner.answered(this, response);
+  }
+
+  onConnectionLost(reason: Error): void {
+    this.#owner.unanswered(this, reason);
+  }
+}
+
+/** A request with a single caller. */
+export class SingleRequest extends PdRequest {
+  /** Builds the call for each attempt. */
+  readonly #call: () => Call;
+  readonly resolve: (result: Result) => void;
+  readonly reject: (reason: Error) => void;
+
+  constructor(
+    owner: PdRequestOwner,
+    call: () => Call,
+    resolve: (result: Result) => void,
+    reject: (reason: Error) => void,
+  ) {
+    super(owner);
+    this.#call = call;
+    this.resolve = resolve;
+    this.reject = reject;
+  }
+
+  protected override call(): Call {
+    return this.#call();
+  }
+}
+
+interface Waiter {
+  readonly count: number;
+  readonly above: number;
+  readonly resolve: (first: number) => void;
+  readonly reject: (reason: Error) => void;
+}
+
+/** A timestamp request that combines all callers who arrive before it is sent. */
+export class TimestampRequest extends PdRequest {
+  readonly waiters: Waiter[] = [];
+  count = 0;
+  #above = 0;
+  /**
+   * True once the request has been sent. Later callers need a new request, because PD may have served this one before
+   * they arrived.
+   */
+  isSent = false;
+
+  add(waiter: Waiter): void {
+    this.waiters.push(waiter);
+    this.count += waiter.count;
+    this.#above = Math.max(this.#above, waiter.above);
+  }
+
+  protected override call(): Call {
+    this.isSent = true;
+    return { kind: 'timestamp', count: this.count, above: this.#above, oldest: 0 };
+  }
+
+  override resolve(result: Result): void {
+    let next = result.kind === 'numbers' ? result.first : 0;
+    for (const { count, resolve } of this.waiters) {
+      resolve(next);
+      next += count;
+    }
+  }
+
+  override reject(reason: Error): void {
+    for (const { reject } of this.waiters) reject(reason);
+  }
+}

@@ -1,0 +1,190 @@
+/**
+ * The public API of `nokv/client`: the client of a cluster. Start with `connect`, which returns a `ClusterClient`. It
+ * has the calls of the embedded database, with the differences that docs/reference/open-and-connect.md lists.
+ * @module
+ */
+
+import type { Env } from '../../base/env.js';
+import { NodeNet } from '../../env/net/node-net.js';
+import { createNodeEnv } from '../../env/node-env.js';
+import { callFormat, isEncoded, plainOptions, ROOT_ROWS } from '../encoding/call-options.js';
+import type { EncodingOptions } from '../encoding/row-format.js';
+import type { As, Asked, SomeEncodings, TypedEncodings } from '../encoding/types.js';
+import { type ConnectOptions, reachCluster } from './reach-cluster.js';
+import { TypedClientView } from './typed/client-view.js';
+import { type ByteClient as ClusterClient, EncodedClient } from './typed/encoded-client.js';
+import { plainClientOf } from './typed/root-host.js';
+import type { TypedClient } from './typed/typed-client.js';
+
+type Addresses = string | readonly string[];
+
+/**
+ * Connects to a cluster and resolves to a client. `addresses` is the address of any node, or several addresses as an
+ * array or a comma-separated list. The client discovers the other nodes.
+ *
+ * Keys and values are bytes unless `keyEncoding` or `valueEncoding` is given, in which case the result is a
+ * `TypedClient`.
+ * @example
+ * ```ts
+ * import { connect } from 'nokv/client';
+ *
+ * const users = await connect('10.0.0.1:20170', { keyEncoding: 'utf8', valueEncoding: 'json' });
+ * await users.put('ada', { born: 1815 });
+ * console.log((await users.get('ada')).born); // 1815
+ * await users.close();
+ * ```
+ * @throws NOKV_IO if no node can be reached.
+ * @throws NOKV_TIMEOUT if no node responds within `timeoutMs`.
+ * @throws NOKV_DENIED if the user or the password is wrong.
+ * @throws NOKV_REFUSED if the nodes reject this client, as for a wrong `clusterId`, secret or certificate.
+ * @throws NOKV_INVALID if an address or an option is invalid.
+ */
+export function connect<KE extends Asked = undefined, VE extends Asked = undefined>(
+  addresses: Addresses,
+  options: ConnectOptions & SomeEncodings<KE, VE>,
+): Promise<TypedClient<As<Uint8Array, KE>, As<Uint8Array, VE>>>;
+export function connect<K, V>(
+  addresses: Addresses,
+  options: ConnectOptions & TypedEncodings<K, V>,
+): Promise<TypedClient<K, V>>;
+export function connect(addresses: Addresses, options?: ConnectOptions): Promise<ClusterClient>;
+export function connect(addresses: Addresses, options: ConnectOptions = {}): Promise<unknown> {
+  const env = createNodeEnv();
+  // This module imports the network code, because a process that has run out of file descriptors could not load it on
+  // first use.
+  return connectWithEnv({ ...env, net: new NodeNet(env.log) }, addresses, options);
+}
+
+/** Like `connect`, but uses the clock, network and randomness of the given environment, such as a simulated one. */
+export function connectWithEnv<KE extends Asked = undefined, VE extends Asked = undefined>(
+  env: Env,
+  addresses: Addresses,
+  options: ConnectOptions & SomeEncodings<KE, VE>,
+): Promise<TypedClient<As<Uint8Array, KE>, As<Uint8Array, VE>>>;
+export function connectWithEnv<K, V>(
+  env: Env,
+  addresses: Addresses,
+  options: ConnectOptions & TypedEncodings<K, V>,
+): Promise<TypedClient<K, V>>;
+export function connectWithEnv(env: Env, addresses: Addresses, options?: ConnectOptions): Promise<ClusterClient>;
+export async function connectWithEnv(
+  env: Env,
+  addresses: Addresses,
+  options: ConnectOptions & EncodingOptions = {},
+): Promise<unknown> {
+  const format = callFormat(ROOT_ROWS, options);
+  const { calls, nodes } = await reachCluster(env, addresses, plainOptions(options));
+  const client = new EncodedClient(env, calls, nodes);
+  if (format.isPlain && !format.isRoot) return client;
+  return isEncoded(options) ? new TypedClientView(client, format) : plainClientOf(client);
+}
+
+export type {
+  Awaitable,
+  Database,
+  DatabaseCollection,
+  DatabaseOperation,
+  DatabaseRow,
+  DatabaseRows,
+  DatabaseScan,
+  DatabaseSnapshot,
+  DatabaseTransaction,
+  DefinedCollection,
+  DefinedTransaction,
+} from '../types/database.js';
+export type {
+  DefinedOperation,
+  DefinedRangeDelete,
+  DefinedReadOptions,
+  DefinedScan,
+  Index,
+  IndexPageOptions,
+  IndexQuery,
+  IndexRange,
+  IndexReads,
+  IndexScan,
+  IndexScanOptions,
+  ReadTiming,
+  Timed,
+} from '../types/defined.js';
+export type { SchemaInput, SchemaOutput, StandardSchema } from '../indexes/standard-schema.js';
+export type {
+  CollectionCheck,
+  DefineOptions,
+  FieldPath,
+  FieldValues,
+  IndexCheck,
+  IndexInfo,
+  IndexOptions,
+  IndexState,
+  IndexValue,
+  StepOptions,
+} from '../indexes/types.js';
+export type { ClusterCollection, TypedBatchInput, TypedClient } from './typed/typed-client.js';
+export type { ClusterPage, TypedRow, TypedScan } from './typed/typed-scan.js';
+export { endOf, type PrefixEnd, type TupleEnd } from '../../base/prefix-end.js';
+export type {
+  Filter,
+  Filtered,
+  FindOptions,
+  FoundPage,
+  LiveList,
+  LiveOptions,
+  LivePage,
+  Query,
+} from '../queries/types.js';
+export type { Page } from '../queries/page-types.js';
+export type { TypedTransaction } from './typed/typed-transaction.js';
+export type { ByteTransaction as ClusterTransaction } from './typed/encoded-transaction.js';
+export type { ClusterClient, ConnectOptions };
+export type { ClusterTransactionOptions } from './cluster-client.js';
+export type { ClusterSnapshot } from './cluster-snapshot.js';
+export type {
+  ClusterBatchInput,
+  ClusterCountOptions,
+  ClusterCountRange,
+  ClusterDeleteOptions,
+  ClusterDeleteRangeOptions,
+  ClusterGetOptions,
+  ClusterPageOptions,
+  ClusterPutOptions,
+  ClusterRange,
+  ClusterReadOptions,
+  ClusterScanOptions,
+} from './options.js';
+export type { RangeEstimate } from '../../cluster/rpc/messages/kv.js';
+export type { ClusterSavepoint } from './txn/write-buffer.js';
+export type { ClusterBeginOptions, ClusterIsolation, TransactionPutOptions } from './txn/transaction.js';
+export type { TransactionScan } from './txn/transaction-scan.js';
+export type { ClusterWatch, ClusterWatchOptions } from './watch/cluster-watch.js';
+export type { Change, DeleteChange, PutChange } from '../../base/rows/change.js';
+export type { ClusterScan, Row } from './cluster-scan.js';
+export type { Election, GuardedTransactionOptions, Leader, Leadership, Lock, LockOptions } from '../locks/types.js';
+export type { ModifyOptions, TxnModifyOptions } from '../../engine/txn/modify.js';
+export type { ClientTls } from '../../base/env.js';
+export type { Member, NodeStatus, RegionStatus, StoreAddress } from '../../cluster/rpc/messages/status.js';
+export type {
+  AtomicOptions,
+  Key,
+  RowEntry,
+  TxnAtomicOptions,
+  Value,
+  WriteConditions,
+} from '../../base/arguments/types.js';
+export {
+  BusyError,
+  ClosedError,
+  ConflictError,
+  type ConflictReason,
+  DuplicateError,
+  hasCode,
+  IoError,
+  NokvError,
+  type NokvErrorCode,
+  ReadOnlyError,
+  SchemaError,
+  TimeoutError,
+  TransactionDoneError,
+  type TransactionEnd,
+  TransactionTooLargeError,
+} from '../../base/errors.js';

@@ -1,0 +1,108 @@
+/**
+ * Divides a read among the regions that hold its keys. A read within one region goes to that region as it is. Otherwise
+ * it takes one timestamp from PD. A get then reads the regions in parallel, and a scan walks over them until its page
+ * is full (page-walk.ts).
+ */
+
+import { MIB } from '../../../base/limits.js';
+import type { Result } from '../../../cluster/rpc/messages/calls.js';
+import type { FoundValue, GetCall, ScanCall } from '../../../cluster/rpc/messages/kv.js';
+import { costOf } from '../../../cluster/rpc/request-cost.js';
+import type { CallContext } from './call-context.js';
+import type { Frontier } from './frontier.js';
+import { PageWalk } from './page-walk.js';
+import type { RegionCalls } from './region-calls.js';
+import { resultOf, snapshotAt } from './results.js';
+import type { Route } from './routes.js';
+
+/**
+ * The reads of reservations' holders bypass flow control up to this total cost. A holder may start any number of reads.
+ */
+const AT_TURN_COST_MAX = MIB;
+
+/** The index of the furthest key whose route any attempt of a get has had to request. */
+interface GetProgress {
+  keyIndex: number;
+}
+
+export class ClusterReads {
+  readonly #regions: RegionCalls;
+  #atTurnCost = 0;
+
+  constructor(regions: RegionCalls) {
+    this.#regions = regions;
+  }
+
+  /**
+   * `holder` is the id of the caller's reservation, if it has one. Its lease could end while the read waits behind
+   * unrelated calls. `frontier` is the progress of the earlier scans of this range, if the caller repeats them.
+   * @throws (rejects) NokvError NOKV_CHANGED if the read leaves the range of its snapshot; the errors of
+   * `ClusterCalls.run`
+   */
+  async read(
+    context: CallContext,
+    call: GetCall | ScanCall,
+    bytes: number,
+    holder?: number,
+    frontier?: Frontier,
+  ): Promise<Result> {
+    if (holder !== undefined && this.#atTurnCost < AT_TURN_COST_MAX) {
+      const cost = costOf(call, bytes);
+      this.#atTurnCost += cost;
+      const reading = this.read(context, { isAtTurn: true, ...call }, bytes, undefined, frontier);
+      return reading.finally(() => (this.#atTurnCost -= cost));
+    }
+    this.#regions.scopes.mustCover(call);
+    if (call.kind === 'scan') return new PageWalk(this.#regions, context, call, frontier).read();
+    const progress: GetProgress = { keyIndex: 0 };
+    return this.#regions.retry(context, () => this.#get(context, call, bytes, progress), call.at === undefined);
+  }
+
+  async #get(context: CallContext, call: GetCall, bytes: number, progress: GetProgress): Promise<Result> {
+    const { routes } = this.#regions;
+    const sendToOne = (route: Route | undefined): Promise<Result> =>
+      this.#regions.send(context, { ...call, at: this.#regions.scopes.bindToRegion(call.at, route) }, bytes, route);
+    if (!routes.isSplit) return sendToOne(routes.list[0]);
+    const groups = new Map<Route | undefined, Uint8Array[]>();
+    const regions: (Route | undefined)[] = [];
+    for (const key of call.keys) {
+      let route = routes.find(key);
+      if (route === undefined) {
+        route = await this.#regions.routeOf(context, key);
+        // Each of many scattered keys may need a request for its route.
+        if (regions.length > progress.keyIndex) {
+          progress.keyIndex = regions.length;
+          this.#regions.noteProgress(context);
+        }
+      }
+      regions.push(route);
+      const keys = groups.get(route);
+      if (keys === undefined) groups.set(route, [key]);
+      else keys.push(key);
+    }
+    if (groups.size <= 1) {
+      return sendToOne(regions[0] ?? routes.byId(call.at?.regionId ?? 0) ?? routes.list[0]);
+    }
+    const at = call.at ?? snapshotAt(await this.#regions.timestamps.next(0, context.deadlineMs));
+    // Each list is reversed, so that its next value is the last one.
+    const found = new Map<Route | undefined, (FoundValue | undefined)[]>();
+    let nowMs = 0;
+    const reading = [...groups].map(async ([route, keys]) => {
+      const keyBytes = keys.reduce((sum, key) => sum + key.length, 0);
+      const response = await this.#regions.send(context.step(), { ...call, keys, at }, keyBytes, route);
+      const result = resultOf('get', response);
+      found.set(route, [...result.values].reverse());
+      nowMs = Math.max(nowMs, result.nowMs);
+    });
+    await Promise.all(reading);
+    // A region returns only the leading values if they exceed the size limit. The result ends at the first missing
+    // value.
+    const values: (FoundValue | undefined)[] = [];
+    for (const route of regions) {
+      const next = found.get(route) ?? [];
+      if (next.length === 0) break;
+      values.push(next.pop());
+    }
+    return { kind: 'get', values, at, nowMs };
+  }
+}

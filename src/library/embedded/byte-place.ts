@@ -1,0 +1,22 @@
+/** Lets the commands use defined collections on a database of the engine, which they open without the public API. */
+
+import type { Db as EngineDb } from '../../engine/db.js';
+import { BYTE_ROWS } from '../encoding/call-options.js';
+import { EncodingGuards } from '../handles/encoding-guards.js';
+import { OpenCollections } from '../indexes/open-collections.js';
+import { DbView } from './db-view.js';
+import { EmbeddedRecords } from './record-store.js';
+import { ByteTransaction } from './transaction.js';
+
+/**
+ * Returns the `place` that the functions of indexes/tools/tools.ts take. The database begins the API's transactions
+ * from then on.
+ */
+export function bytePlaceOf(
+  db: EngineDb & { openCollections?: OpenCollections; encodingGuards?: EncodingGuards },
+): DbView {
+  db.openCollections ??= new OpenCollections();
+  db.encodingGuards ??= new EncodingGuards(new EmbeddedRecords(db));
+  db.parts.transactionClass = ByteTransaction;
+  return new DbView(db as ConstructorParameters<typeof DbView>[0], BYTE_ROWS);
+}

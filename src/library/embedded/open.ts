@@ -1,0 +1,80 @@
+/** Opens a database and defines the public `Db` type. Keys and values are bytes unless the caller chooses encodings. */
+
+import type { Env } from '../../base/env.js';
+import { NokvError } from '../../base/errors.js';
+import type { BuiltTable } from '../../engine/external/built-table.js';
+import type { ExportTablesOptions } from '../../engine/external/export-tables.js';
+import { type OpenOptions, resolveOptions } from '../../engine/options.js';
+import { isEncoded, plainOptions, ROOT_ROWS } from '../encoding/call-options.js';
+import type { EncodingOptions } from '../encoding/row-format.js';
+import type { As, Asked, CallEncodings, TypedEncodings } from '../encoding/types.js';
+import type { ByteDb } from './db.js';
+import { openBytes } from './open-bytes.js';
+import { plainDbOf } from './root-host.js';
+import type { RowCalls } from './row-calls.js';
+import { joinShared, openHandle } from './shared-db.js';
+import { TypedDb } from './typed-db.js';
+import type { KeyRange } from './types.js';
+
+/**
+ * An open database with keys of type `K` and values of type `V`. Both default to bytes.
+ *
+ * Reads are synchronous, and writes return a promise. A write resolves when it is synced, and so survives a power loss.
+ * With `durability: 'os'`, it resolves sooner and survives only a crash of the process. See
+ * docs/reference/guarantees.md.
+ */
+export interface Db<K = Uint8Array, V = Uint8Array>
+  extends RowCalls<K, V>, Omit<ByteDb, keyof RowCalls<unknown, unknown> | 'exportTables'> {
+  /**
+   * Writes a consistent snapshot of a range to SST files, for `ingest`. See docs/guides/external-tables.md.
+   * @throws NOKV_INVALID, NOKV_CORRUPTION or NOKV_IO. A failed export leaves no files behind.
+   */
+  exportTables(range: KeyRange<K>, directory: string, options?: ExportTablesOptions): Promise<BuiltTable[]>;
+}
+
+export type EncodedOpenOptions<KE, VE> = OpenOptions & CallEncodings<KE, VE>;
+
+/**
+ * Opens a workdir with an environment of the caller's choice.
+ * @throws LockedError, CorruptionError, FormatError, ModeError, IoError, NokvError NOKV_INVALID
+ */
+export async function openDb<KE extends Asked = undefined, VE extends Asked = undefined>(
+  env: Env,
+  workdir: string,
+  options: EncodedOpenOptions<KE, VE>,
+): Promise<Db<As<Uint8Array, KE>, As<Uint8Array, VE>>>;
+export async function openDb<K, V>(
+  env: Env,
+  workdir: string,
+  options: OpenOptions & TypedEncodings<K, V>,
+): Promise<Db<K, V>>;
+export async function openDb(env: Env, workdir: string, options?: OpenOptions): Promise<Db>;
+export async function openDb(env: Env, workdir: string, given: OpenOptions & EncodingOptions = {}): Promise<unknown> {
+  if (typeof workdir !== 'string' || workdir === '') {
+    throw new NokvError('NOKV_INVALID', 'Cannot open: the workdir must be the path of a directory');
+  }
+  const format = isEncoded(given) ? ROOT_ROWS.with(given) : ROOT_ROWS;
+  const options = plainOptions(given) as OpenOptions;
+  const { shared, multiProcess } = resolveOptions(options);
+  if (shared === true || multiProcess === true) return openHandle(env, workdir, options, given);
+  const db = await openBytes(env, workdir, options);
+  if (!format.isPlain) return new TypedDb(db, format);
+  return format.isRoot ? plainDbOf(db) : db;
+}
+
+/** An adapter's reference to a database that it may share with others. */
+export interface SharedDb {
+  readonly db: Db;
+  /** Releases this reference, and closes the database if it was the last. Idempotent. */
+  readonly close: () => Promise<void>;
+}
+
+/**
+ * Opens the database for an adapter, or adds a reference to it, whatever its options are. @throws the errors of
+ * `openDb`
+ */
+export async function openShared(env: Env, workdir: string, options?: OpenOptions): Promise<SharedDb>;
+export async function openShared(env: Env, workdir: string, options?: OpenOptions): Promise<unknown> {
+  const { db, close } = await joinShared(env, workdir, options);
+  return { db: plainDbOf(db), close };
+}

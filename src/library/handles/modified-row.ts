@@ -1,0 +1,33 @@
+/** Connects `modify` (engine/txn/modify.ts) to a row of a database or of a plain collection. */
+
+import { valueBytes } from '../../base/arguments/checks.js';
+import type { StrayWrites } from '../../base/arguments/stray-writes.js';
+import type { Key } from '../../base/arguments/types.js';
+import { isBytes } from '../../base/realms.js';
+import type { ModifiedRow } from '../../engine/txn/modify.js';
+import { noteFormat } from '../encoding/conflict-key.js';
+import type { RowFormat } from '../encoding/row-format.js';
+import type { ByteTransaction } from './backend.js';
+
+/** Returns the access to the row, and its stored key. @throws TypeError, RangeError if the key cannot be encoded */
+export function plainRow(
+  strayWrites: StrayWrites,
+  format: RowFormat,
+  key: unknown,
+): ModifiedRow<ByteTransaction> & { readonly storedKey: Key } {
+  const encoded = format.keyOf(key);
+  // The caller may reuse the bytes of its key as soon as `modify` returns. The key of a collection is a copy already.
+  const storedKey = isBytes(encoded) && format.prefix.length === 0 ? new Uint8Array(encoded) : encoded;
+  return {
+    strayWrites,
+    storedKey,
+    read: (transaction) => transaction.getEntry(storedKey),
+    decode: (value) => format.valueFromPart(value, 0, value.length, key),
+    write: (transaction, result, expiry) => {
+      const value = format.valueOf(result, key);
+      noteFormat(transaction, format);
+      transaction.put(storedKey, value, expiry);
+      return format.hasByteValues ? valueBytes(value) : result;
+    },
+  };
+}

@@ -1,0 +1,100 @@
+/**
+ * Connects to a cluster and writes its change log to a target. This is `nokv backup follow` without the command line.
+ */
+
+import { FollowedTarget } from '../../../backup/log/followed-target.js';
+import { type FollowerOptions, type LogFollower, startFollower } from '../../../backup/log/follower.js';
+import type { Env } from '../../../base/env.js';
+import { NokvError } from '../../../base/errors.js';
+import type { ObjectStore } from '../../../base/object-store.js';
+import { ANY_READER } from '../../../cluster/raftstore/changefeed/log-marker.js';
+import {
+  ClientRecord,
+  CLUSTER_VERSION_OF_PROTOCOL_4,
+  type ClusterRecord,
+} from '../../../cluster/rpc/messages/cluster-record.js';
+import { AdminSession } from '../../../library/client/admin/admin-session.js';
+import type { Credentials } from '../../../library/client/credentials.js';
+import { reachCluster } from '../../../library/client/reach-cluster.js';
+import { connectAndBackUp } from '../backup-cluster.js';
+import { PlainTargetGuard } from '../plain-target-guard.js';
+import { patiently } from '../snapshot-tables.js';
+import { ClusterSource } from './cluster-source.js';
+import { restoreRunning } from './era.js';
+
+export interface FollowClusterOptions extends FollowerOptions {
+  readonly credentials?: Credentials | undefined;
+  /** The cluster keeps its history for a log that is at most this far behind. Default: one hour. */
+  readonly maxLagMs?: number | undefined;
+  /** The memory for sorting changes. Default: 16 MiB. */
+  readonly sortBytes?: number | undefined;
+}
+
+const MAX_LAG_MS = 3_600_000;
+
+/**
+ * Continues the log of this cluster in the target, or begins one with a full backup. The follower closes its
+ * connections when it ends. The caller closes the store. `bytesPerSecond` limits the log and the full backups
+ * separately.
+ * @throws (rejects) NokvError NOKV_REFUSED below cluster version 2 or during a restore; the errors of `connect`,
+ * `PlainTargetGuard` and `startFollower`
+ */
+export async function followCluster(
+  env: Env,
+  addresses: readonly string[],
+  target: ObjectStore,
+  options: FollowClusterOptions = {},
+): Promise<LogFollower> {
+  const store = new FollowedTarget(target);
+  const { credentials = {}, maxLagMs = MAX_LAG_MS, sortBytes, bytesPerSecond } = options;
+  // All clients share the record, so that none can be bound to another cluster than the log.
+  const records = new ClientRecord();
+  const cluster = await reachCluster(env, addresses, credentials, records);
+  const session = new AdminSession(env, addresses, { ...credentials, records });
+  const id = String(records.record.identity);
+  const guard = new PlainTargetGuard(env, cluster.nodes, store);
+  let follower: LogFollower | undefined;
+  const source = new ClusterSource({
+    ...{ env, ...cluster, session, guard, maxLagMs, sortBytes, owner: ownerOf(credentials) },
+    lastBackupMs: records.record.lastBackup.value,
+    restorableMs: () => follower?.stats().checkpointMs,
+    identity: { kind: 'cluster', id, name: addresses.join(',') },
+    fullBackup: (signal) =>
+      connectAndBackUp(env, { addresses, credentials, records }, store, { signal, bytesPerSecond }),
+  });
+  const close = (): void => {
+    source.close();
+    session.close();
+    // The calls that are still running only read, or resolve locks, so nothing has to wait for them.
+    void cluster.calls.close().finally(() => cluster.nodes.close());
+  };
+  try {
+    checkRecord(records.record);
+    await patiently(env, cluster.calls, { signal: options.signal }, () => guard.check());
+    follower = await startFollower(env, store, source, options);
+    follower.done.then(close, close);
+    return follower;
+  } catch (error) {
+    close();
+    throw error;
+  }
+}
+
+/** The holder of the secret may write all keys, so its markers need no owner. */
+function ownerOf({ user, secret, secretFile }: Credentials): string {
+  return user ?? ((secret ?? secretFile) === undefined ? ANY_READER : '');
+}
+
+function checkRecord({ version, identity, restore }: ClusterRecord): void {
+  const refusal = (why: string, hint: string): NokvError =>
+    new NokvError('NOKV_REFUSED', `Cannot follow the cluster: ${why}`, { hint });
+  if (version < CLUSTER_VERSION_OF_PROTOCOL_4) {
+    const why = `it has cluster version ${version}, and backups need ${CLUSTER_VERSION_OF_PROTOCOL_4}`;
+    throw refusal(
+      why,
+      'Upgrade nokv on all nodes, and run "nokv cluster upgrade". A new cluster needs only a moment after its first start',
+    );
+  }
+  if (identity === 0) throw refusal('it has no identity yet', 'Start all its nodes, and try again');
+  if (restore.value !== 0) throw restoreRunning();
+}

@@ -1,0 +1,18 @@
+/** Compares the names of columns, and lists them in messages. */
+
+import { shown } from '../json-lines/row-line.js';
+
+const SHOWN_NAMES = 12;
+
+export function isSameName(a: string, b: string): boolean {
+  return a.trim().normalize().toLowerCase() === b.trim().normalize().toLowerCase();
+}
+
+export function listedNames(names: readonly string[], show: (name: string) => string = shown): string {
+  return (
+    names
+      .slice(0, SHOWN_NAMES)
+      .map((name) => show(name))
+      .join(', ') + (names.length > SHOWN_NAMES ? ', ...' : '')
+  );
+}

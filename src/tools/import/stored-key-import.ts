@@ -1,0 +1,297 @@
+/**
+ * Imports the stored keys of defined collections, as an export of a whole database has them
+ * (docs/internals/indexes.md).
+ *
+ * - If the target defines the collection, the rows go through the index layer. The entries and the definition of the
+ *   source are skipped.
+ * - Otherwise all keys are copied, and the definition is held back until every batch has succeeded. It is stored with
+ *   its indexes marked for a rebuild. The mark is removed once a check has passed, because the source may be partial,
+ *   salvaged or edited.
+ * - A definition is not stored beside the target's plain rows of that name, because neither `collection` nor `define`
+ *   could open them. A source that has such stray rows itself is copied as it is, because it may be the only copy of
+ *   the collection.
+ */
+
+import { hasCode, NokvError } from '../../base/errors.js';
+import { splitCollectionKey } from '../../base/rows/collection-key.js';
+import { isCollectionKey } from '../../library/encoding/collection-prefix.js';
+import type { CollectionKeys } from '../../library/indexes/collection-keys.js';
+import {
+  decodeDefinition,
+  type Definition,
+  encodeDefinition,
+  isSameEncodings,
+  isSameShape,
+  withStaleIndexes,
+  withUnhealthyRebuilds,
+} from '../../library/indexes/format/definition.js';
+import { internalPrefixOf } from '../../library/indexes/format/layout.js';
+import { check } from '../../library/indexes/maintenance/check.js';
+import { hasRows } from '../../library/indexes/maintenance/steps.js';
+import { keysAt, storedDefinitions } from '../../library/indexes/tools/stored-definitions.js';
+import { type StoredChange, StoredWriter } from '../../library/indexes/tools/stored-writer.js';
+import { classifyKey, type DefinedKey, markCollection, type MarkedIndexes } from '../../library/indexes/tools/tools.js';
+import { fixedExpiry } from '../../library/indexes/write/writes.js';
+import { formatPath } from '../decoded-rows/collections.js';
+import { fieldBytes, type ParsedRow } from '../json-lines/row-line.js';
+
+export interface DefinedImportOptions {
+  /** Opens the target for the index layer. It is called only if the source has a collection. */
+  readonly openPlace: () => Promise<object>;
+  readonly source: string;
+  readonly isSkippingBad: boolean;
+  readonly signal?: AbortSignal | undefined;
+  /** Called for each row that an index or the encodings refuse. `problem` is a sentence. */
+  readonly onLeftOut: (line: number, problem: string) => void;
+  readonly onMarked: (marked: MarkedIndexes) => void;
+  readonly onWarning: (text: string) => void;
+}
+
+/** A line of the source that belongs to a defined collection. */
+export interface DefinedLine extends StoredChange {
+  readonly value: Uint8Array;
+  readonly line: number;
+  readonly part: DefinedKey;
+  readonly row: ParsedRow;
+}
+
+interface Collection {
+  readonly path: readonly string[];
+  readonly keys: CollectionKeys;
+  /** The definition that the target had at the first line of the collection. */
+  readonly target: Definition | undefined;
+  readonly writer: StoredWriter<DefinedLine>;
+  source?: Definition;
+}
+
+export class DefinedImport {
+  /** The number of rows that have been left out. */
+  leftOut = 0;
+  /**
+   * True once a row has been deferred or left out. A checkpoint beyond its line would make a resumed import lose that
+   * row.
+   */
+  isBehind = false;
+  readonly #options: DefinedImportOptions;
+  readonly #collections = new Map<string, Collection>();
+  /** The plain collections of the current batch. */
+  readonly #plain = new Map<string, { readonly path: readonly string[]; readonly line: number }>();
+  /** The paths of the plain collections that have rows in the source, as JSON. */
+  readonly #plainInSource = new Set<string>();
+  /** The prefix of the latest plain collection, which spares its other rows the parsing of their keys. */
+  #plainPrefix: Buffer | undefined;
+  #place: Promise<object> | undefined;
+
+  constructor(options: DefinedImportOptions) {
+    this.#options = options;
+  }
+
+  /** Returns the line if it belongs to a defined collection. */
+  lineOf(row: ParsedRow, line: number): DefinedLine | undefined {
+    const { key, expiresAt } = row;
+    if (typeof key === 'string' || !isCollectionKey(key)) return undefined;
+    const known = this.#plainPrefix;
+    if (known !== undefined && key.length >= known.length && known.compare(key, 0, known.length) === 0) {
+      return undefined;
+    }
+    const part = classifyKey(key);
+    if (part !== undefined) return { key, value: fieldBytes(row.value), expiresAt, line, part, row };
+    const split = splitCollectionKey(key);
+    if (split === undefined) return undefined;
+    this.#plainPrefix = Buffer.from(key.subarray(0, key.length - split.key.length));
+    this.#plainInSource.add(JSON.stringify(split.names));
+    this.#plain.set(this.#plainPrefix.toString('latin1'), { path: split.names, line });
+    return undefined;
+  }
+
+  /** Writes the lines of a batch that go through the layer, and returns the rows that the batch has to copy. */
+  async write(lines: readonly DefinedLine[]): Promise<ParsedRow[]> {
+    await this.#refuseStrays();
+    const copied: ParsedRow[] = [];
+    const layered = new Map<Collection, DefinedLine[]>();
+    for (const line of lines) {
+      const collection = await this.#collectionOf(line, true);
+      const { kind } = line.part;
+      if (kind === 'definition') {
+        this.#hold(collection, line);
+      } else if (collection.target === undefined) {
+        copied.push(line.row);
+      } else if (kind === 'row' && this.#isDecodable(collection, line)) {
+        if (!layered.has(collection)) layered.set(collection, []);
+        layered.get(collection)?.push(line);
+      }
+    }
+    for (const [{ writer }, some] of layered) {
+      await writer.write(some);
+      this.isBehind ||= writer.hasDeferred;
+    }
+    return copied;
+  }
+
+  /** Takes lines that an earlier run has imported, to find the definitions that it has held back. */
+  async replay(lines: readonly DefinedLine[]): Promise<void> {
+    for (const line of lines) {
+      const collection = await this.#collectionOf(line, false);
+      if (line.part.kind === 'definition') this.#hold(collection, line);
+    }
+  }
+
+  /** Writes the deferred rows and the definitions. Call it when all batches have succeeded. */
+  async finish(): Promise<void> {
+    const withheld: string[] = [];
+    for (const collection of this.#collections.values()) {
+      await collection.writer.finish();
+      if (collection.target !== undefined) this.#noteDifferences(collection, collection.target);
+      else if (!(await this.#publish(collection))) withheld.push(formatPath(collection.path));
+      const { keys, path } = collection;
+      const { indexes = [] } = (await keys.readableDefinition(keys.host.store)) ?? {};
+      const stale = indexes.filter(({ state }) => state === 'stale').map(({ name }) => name);
+      if (stale.length > 0) this.#options.onMarked({ path, indexes: stale });
+    }
+    if (withheld.length === 0) return;
+    const message = `Cannot import the definition of ${withheld.join(', ')}: a plain collection of the same name has rows`;
+    throw new NokvError('NOKV_INVALID', message, {
+      hint: 'Save and delete the plain rows, and import again',
+      details: { source: this.#options.source },
+    });
+  }
+
+  #openPlace(): Promise<object> {
+    return (this.#place ??= this.#options.openPlace());
+  }
+
+  /** Rows in the plain collection of a defined name would be invisible, and would make the next `define` fail. */
+  async #refuseStrays(): Promise<void> {
+    const plain = [...this.#plain.values()];
+    if (plain.length === 0) return;
+    this.#plain.clear();
+    const found = await storedDefinitions(
+      await this.#openPlace(),
+      plain.map(({ path }) => path),
+    );
+    const stray = plain.find((_, i) => found[i] !== undefined);
+    if (stray === undefined) return;
+    throw this.#refusal(stray.line, stray.path, 'is plain in the source, but defined in the target');
+  }
+
+  /**
+   * With `isClaiming`, a collection without a definition gets its first key in the transaction that has found none.
+   * From then on `define` refuses the collection, so no program can create an index that the copied rows would bypass.
+   */
+  async #collectionOf(line: DefinedLine, isClaiming: boolean): Promise<Collection> {
+    const { path, kind } = line.part;
+    const id = JSON.stringify(path);
+    const known = this.#collections.get(id);
+    if (known !== undefined) return known;
+    const place = await this.#openPlace();
+    const bare = keysAt(place, path);
+    const target = await bare.transaction(async (transaction) => {
+      const found = await bare.readableDefinition(transaction);
+      if (found !== undefined || !isClaiming) return found;
+      // After an earlier run, the plain rows may be those of an unfinished adoption in the source, so `#publish`
+      // decides.
+      if (
+        (await hasRows(transaction, bare.plainPrefix)) &&
+        !(await hasRows(transaction, internalPrefixOf(bare.plainPrefix)))
+      ) {
+        throw this.#refusal(line.line, path, 'is defined in the source, but plain in the target');
+      }
+      if (kind !== 'definition') transaction.put(line.key, line.value, fixedExpiry(line.expiresAt));
+      return found;
+    });
+    const keys = keysAt(place, path, target);
+    const writer = new StoredWriter<DefinedLine>(keys, {
+      onEnd: (one, outcome) => {
+        if (typeof outcome === 'object') this.#leaveOut(one.line, outcome.message);
+      },
+      onBypass: () => this.#options.onMarked({ path, indexes: target?.indexes.map(({ name }) => name) ?? [] }),
+    });
+    const collection = { path, keys, target, writer };
+    this.#collections.set(id, collection);
+    return collection;
+  }
+
+  #hold(collection: Collection, { value, line }: DefinedLine): void {
+    const { keys, path, target } = collection;
+    collection.source = decodeDefinition(value, keys.name);
+    if (target !== undefined && !isSameEncodings(target, collection.source) && !this.#options.isSkippingBad) {
+      throw this.#refusal(line, path, 'has other encodings in the target');
+    }
+  }
+
+  /** The definition of the source follows its rows, so only the rows themselves can show other encodings in time. */
+  #isDecodable({ keys: { format }, path }: Collection, { key, value, line }: DefinedLine): boolean {
+    try {
+      format.valueFrom(value, format.keyFrom(key));
+      return true;
+    } catch (error) {
+      if (!hasCode(error, 'NOKV_ENCODING')) throw error;
+      if (!this.#options.isSkippingBad) throw this.#refusal(line, path, 'has other encodings in the target');
+      this.#leaveOut(line, (error as Error).message);
+      return false;
+    }
+  }
+
+  #leaveOut(line: number, problem: string): void {
+    this.leftOut++;
+    this.isBehind = true;
+    this.#options.onLeftOut(line, problem);
+  }
+
+  #refusal(line: number, path: readonly string[], problem: string): NokvError {
+    const { source } = this.#options;
+    const message = `Cannot import line ${line} of ${source}: the collection ${formatPath(path)} ${problem}`;
+    return new NokvError('NOKV_INVALID', message, {
+      hint: 'Export that collection with --collection and its encodings, and import it with --collection',
+      details: { source, line },
+    });
+  }
+
+  #noteDifferences({ path, source }: Collection, target: Definition): void {
+    for (const index of source?.indexes ?? []) {
+      if (target.indexes.some((one) => one.name === index.name && isSameShape(one, index))) continue;
+      this.#options.onWarning(
+        `the collection ${formatPath(path)} keeps its own indexes, so the index "${index.name}" of the source is not imported`,
+      );
+    }
+  }
+
+  /** Stores the definition of the source. Returns false if plain rows prevent that. */
+  async #publish({ keys: bare, path, source }: Collection): Promise<boolean> {
+    const { signal, onWarning } = this.#options;
+    const place = await this.#openPlace();
+    const marked = source && encodeDefinition(withStaleIndexes(source));
+    const isPlainToo = this.#plainInSource.has(JSON.stringify(path));
+    const found = await bare.transaction(async (transaction) => {
+      if ((await bare.readableDefinition(transaction)) !== undefined) return 'definition';
+      if (source?.isAdopting === false && !isPlainToo && (await hasRows(transaction, bare.plainPrefix))) {
+        return 'plain rows';
+      }
+      if (marked !== undefined) transaction.put(bare.definitionKey, marked);
+      return 'nothing';
+    });
+    if (found === 'plain rows') return false;
+    if (source?.isAdopting === false && isPlainToo) {
+      onWarning(
+        `the source has stray rows in the collection ${formatPath(path)}, so define refuses it; "nokv index check" says how to reach them`,
+      );
+    }
+    if (found === 'definition') {
+      await markCollection(place, path);
+    } else if (source === undefined) {
+      onWarning(
+        `the source lacks the definition of the collection ${formatPath(path)}, so define refuses it until that is imported`,
+      );
+    } else if (source.indexes.length > 0) {
+      const keys = keysAt(place, path, source);
+      // Entries under an id that the definition does not know change it here, so that its indexes stay marked.
+      await markCollection(place, path);
+      const { indexes } = await check(keys, signal ? { signal } : {});
+      const isSound = indexes.every(({ missing, extra }) => missing + extra === 0);
+      // The check has not seen the previous entries of an unfinished rebuild.
+      const checked = withUnhealthyRebuilds(source, () => true);
+      if (isSound) await keys.alter((now) => (Buffer.from(marked ?? []).equals(encodeDefinition(now)) ? checked : now));
+    }
+    return true;
+  }
+}

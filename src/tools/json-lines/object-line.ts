@@ -1,0 +1,52 @@
+/**
+ * Makes a row of a line that holds any JSON object, such as {"id": 7, "name": "Ada"}. The user names the fields of the
+ * key. The value is the whole object or one field. Both are taken from the text of the line, so that every number keeps
+ * its digits.
+ */
+
+import { NokvError } from '../../base/errors.js';
+import type { ObjectFields } from './import-format.js';
+import { compactJson, membersOf } from './json-text.js';
+import { checkedRow, type JsonParts, parseObject, type parseRow, shown } from './row-line.js';
+
+/** Returns a replacement for `parseRow`. @throws NokvError NOKV_INVALID for a tuple without a key encoding */
+export function objectParser(
+  { keyFields, valueField }: ObjectFields,
+  { isKeyJson = false, isValueJson = false }: JsonParts,
+): typeof parseRow {
+  if (keyFields.length > 1 && !isKeyJson) {
+    throw new NokvError('NOKV_INVALID', 'Cannot use --key-column: several key fields make a tuple, which is not text', {
+      hint: 'Give --key-encoding ordered',
+    });
+  }
+  const wanted = valueField === undefined ? keyFields : [...keyFields, valueField];
+  return (line) => {
+    const parsed = parseObject(line);
+    if (typeof parsed === 'string') return { problem: parsed };
+    const members = membersOf(line);
+    const texts: string[] = [];
+    for (const name of wanted) {
+      const [first, second] = members.filter(([one]) => one === name);
+      if (first === undefined) return { problem: `it has no field ${shown(name)}` };
+      if (second !== undefined) return { problem: `it has the field ${shown(name)} twice` };
+      texts.push(first[1]);
+    }
+    const value = valueField === undefined ? compactJson(line) : (texts.pop() as string);
+    for (const [i, json] of texts.entries()) {
+      const reason = problemOfKeyField(json, isKeyJson);
+      if (reason !== undefined) return { problem: `its key field ${shown(keyFields[i])} ${reason}` };
+    }
+    const key = texts.length === 1 ? texts.join('') : `[${texts.join(',')}]`;
+    return checkedRow({ key: fieldOf(key, isKeyJson), value: fieldOf(value, isValueJson) }, isKeyJson);
+  };
+}
+
+function problemOfKeyField(json: string, isKeyJson: boolean): string | undefined {
+  if (json === 'null' || json === '""') return 'is empty';
+  return isKeyJson || /^["\d-]/.test(json) ? undefined : 'is not a string or a number';
+}
+
+/** Without an encoding that takes JSON, a string is stored without its quotes, and any other value as its JSON text. */
+function fieldOf(json: string, isJson: boolean): string {
+  return !isJson && json.startsWith('"') ? (JSON.parse(json) as string) : json;
+}

@@ -1,0 +1,43 @@
+/** Keeps `nokv sst export` from writing the key of a Redis collection without its elements. */
+
+import { nameOfFamily } from '../../base/arguments/families.js';
+import { NokvError } from '../../base/errors.js';
+import { SLICE_BYTES, type SlicedWork } from '../../base/time/sliced-work.js';
+import type { ExportRange } from '../../engine/external/export-tables.js';
+import { boundsOf } from '../../engine/key-range.js';
+import { encodeKey, FAMILY_DEFAULT } from '../../engine/key.js';
+import type { ScanOptions } from '../../engine/requests.js';
+import { shownKey } from '../../engine/shown-key.js';
+import { storedSpanOf } from '../../redis/backend/local-rows.js';
+import { collectionIdOf } from '../../redis/keyspace/element-keys.js';
+import { ELEMENT_ROWS, LOCAL_ELEMENT_ROWS, type RowSpan } from '../../redis/keyspace/row-keys.js';
+import { isWholeFamily } from '../export/export-collections.js';
+
+interface Rows {
+  scan(options: ScanOptions): Iterable<{ readonly key: Uint8Array; readonly value: Uint8Array }>;
+}
+
+/**
+ * Only the tables of the whole default family have the element rows. The range is read only if the database has any.
+ * @throws NokvError NOKV_INVALID if the range has a key whose elements lie in rows of their own
+ */
+export function* checkTableExport(db: Rows, range: ExportRange): SlicedWork {
+  if ((range.columnFamily ?? 'default') !== 'default' || isWholeFamily(range)) return;
+  if (!hasRowsIn(db, ELEMENT_ROWS) && !hasRowsIn(db, LOCAL_ELEMENT_ROWS)) return;
+  let [bytes, reported] = [0, 0];
+  for (const { key, value } of db.scan({ reuse: true, ...range })) {
+    if (collectionIdOf(value) !== undefined) {
+      throw new NokvError('NOKV_INVALID', 'Cannot export the range: the elements of a Redis key lie outside of it', {
+        details: { key: shownKey(encodeKey(FAMILY_DEFAULT, key)) },
+        hint: 'Export all keys, or export the range with "nokv export"',
+      });
+    }
+    bytes += key.length + value.length;
+    if (bytes - reported >= SLICE_BYTES) yield (reported = bytes);
+  }
+}
+
+function hasRowsIn(db: Rows, span: RowSpan): boolean {
+  const { family, ...stored } = storedSpanOf(span);
+  return [...db.scan({ ...boundsOf(stored), columnFamily: nameOfFamily(family), keysOnly: true, limit: 1 })].length > 0;
+}

@@ -1,0 +1,47 @@
+/** DbRows. */
+
+import { describe, expect, it } from 'vitest';
+import { openDb } from '../../../src/engine/db.js';
+import type { StoredRow } from '../../../src/engine/read/row.js';
+import { DbRows } from '../../../src/tools/row-store/db-rows.js';
+import type { RowStore } from '../../../src/tools/row-store/row-store.js';
+import { createDbEnv } from '../../engine/db-fixture.js';
+import { LocalMachine } from '../../library/multi-process/local-machine.js';
+import { rowStoreCases } from './row-store-cases.js';
+
+describe('DbRows of a member', () => {
+  rowStoreCases(async () => {
+    const { db, env } = await new LocalMachine().open();
+    return { store: new DbRows(db), nowMs: () => env.clock.nowMs() };
+  });
+});
+
+describe('DbRows', () => {
+  rowStoreCases(async () => {
+    const env = createDbEnv();
+    return { store: new DbRows(await openDb(env, '/db')), nowMs: () => env.clock.nowMs() };
+  });
+
+  it('gives the rows before one that cannot be read', async () => {
+    const env = createDbEnv();
+    const db = await openDb(env, '/db', { valueThreshold: 100, compression: 'none' });
+    await db.put('a', 'sound');
+    await db.put('b', 'x'.repeat(5000));
+    await db.close();
+    for (const bucket of env.fs.list('/db/vlog')) {
+      for (const name of env.fs.list(`/db/vlog/${bucket}`)) {
+        const file = env.fs.open(`/db/vlog/${bucket}/${name}`, 'update');
+        if (file.size() > 5000) file.write(Uint8Array.of(1, 2, 3), 0, 3, 3000);
+        file.close();
+      }
+    }
+    const rows: RowStore = new DbRows(await openDb(env, '/db', { readOnly: true }));
+    const seen: StoredRow[] = [];
+    const reading = (async () => {
+      for await (const page of rows.scan({})) seen.push(...page);
+    })();
+    await expect(reading).rejects.toMatchObject({ code: 'NOKV_CORRUPTION' });
+    expect(seen.map(({ key }) => String(Buffer.from(key)))).toEqual(['a']);
+    await rows.close();
+  });
+});

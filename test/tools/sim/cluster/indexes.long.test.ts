@@ -1,0 +1,20 @@
+import { expect, it } from 'vitest';
+import { FAULT_KINDS } from '../../../../src/tools/sim/plan.js';
+import { runSeeds } from '../../../../src/tools/sim/run-seeds.js';
+import { repetitions } from '../../../support/depth.js';
+
+const SETTINGS = {
+  scenario: 'indexes',
+  seed: 1,
+  seeds: repetitions(1, 2),
+  faults: FAULT_KINDS,
+  stormMs: 10_000,
+};
+
+it('indexes equal a full scan through faults, backfills, rebuilds and drops', async () => {
+  const { failure, counts } = await runSeeds(SETTINGS);
+  expect(failure).toBeUndefined();
+  for (const name of ['duplicates', 'indexChanges', 'indexAudits', 'splits', 'replyLosses'] as const) {
+    expect(counts[name], name).toBeGreaterThan(0);
+  }
+});

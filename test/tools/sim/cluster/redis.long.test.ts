@@ -1,0 +1,19 @@
+import { expect, it } from 'vitest';
+import { FAULT_KINDS } from '../../../../src/tools/sim/plan.js';
+import { runSeeds } from '../../../../src/tools/sim/run-seeds.js';
+import { repetitions } from '../../../support/depth.js';
+
+it('Redis commands at the leader take effect once and in order', async () => {
+  const settings = {
+    scenario: 'redis',
+    seed: 1,
+    // The first seed has no PD, and the second one has PD and several regions.
+    seeds: repetitions(2, 2),
+    faults: FAULT_KINDS,
+    stormMs: 20_000,
+  };
+  const { failure, counts, branches } = await runSeeds(settings);
+  expect(failure).toBeUndefined();
+  expect(counts.operations).toBeGreaterThan(250 * settings.seeds);
+  expect(branches['commands run at the leader']).toBeGreaterThan(100 * settings.seeds);
+});
