@@ -1,0 +1,39 @@
+/**
+ * The versions that this build supports, and the version that introduced each feature. Every check of a peer's version
+ * uses this table, so code names a feature and never compares a version with a number.
+ *
+ * `oldest` is the newest version of the previous release, because a rolling upgrade starts there. When `oldest` reaches
+ * the version of a feature, delete the feature together with the branches that ask for it. The formats of stored data
+ * are not listed here, because their readers stay (record-log/format-version.ts).
+ */
+
+export const VERSIONS = {
+  /** The protocol among nodes and clients. Each connection agrees on a version in its handshake. */
+  wire: { oldest: 8, newest: 8, features: {} },
+  /** The cluster version. `nokv cluster upgrade` raises it once every store and PD member supports the new one. */
+  cluster: {
+    oldest: 4,
+    newest: 4,
+    features: {
+      /** The cluster record has an encryption rule. Records of lower versions are still read, to upgrade them. */
+      encryptionRule: 4,
+    },
+  },
+  /** The protocol between the members of a shared database and its owner. */
+  member: {
+    oldest: 3,
+    newest: 4,
+    features: {
+      /** A member sees a write before its sync. This adds KIND_VISIBLE and `untilSynced`. */
+      unsyncedReads: 4,
+    },
+  },
+} as const;
+
+export type VersionKind = keyof typeof VERSIONS;
+export type Feature<Kind extends VersionKind> = keyof (typeof VERSIONS)[Kind]['features'];
+
+/** True if a peer or a cluster of this version has the feature. */
+export function hasFeature<Kind extends VersionKind>(kind: Kind, version: number, feature: Feature<Kind>): boolean {
+  return version >= (VERSIONS[kind].features as Record<Feature<Kind>, number>)[feature];
+}
