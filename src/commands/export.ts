@@ -45,7 +45,7 @@ export default class Export extends BaseCommand<typeof Export> {
   static override description =
     'The command writes one snapshot of one column family, without versions, in the format of `nokv import`. Equal rows give equal ' +
     'files, so `cmp` can compare two exports. With --json and without --out, the last line is {"end":true,...}. A workdir is ' +
-    'opened read-only, so it may be in use. See docs/internals/formats/json-lines.md.\n\n' +
+    'opened read-only, so it may be in use. See docs/reference/json-lines.md.\n\n' +
     'A cluster keeps the snapshot until the export ends. The export of a key range also has the elements of its Redis collections. ' +
     'The export of the workdir of one store includes committed transactions. If the store lacks key ranges or transactions, the ' +
     'export is refused unless you give --skip-missing.\n\n' +

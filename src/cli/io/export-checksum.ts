@@ -1,6 +1,6 @@
 /**
  * FILE.checksum, which `nokv export --out FILE` writes and `nokv import FILE` checks
- * (docs/internals/formats/json-lines.md):
+ * (docs/reference/json-lines.md):
  *
  *   {"format":1,"rows":2,"sha256":"..."}
  *

@@ -274,7 +274,7 @@ export interface DefinedMethods<K, V, T extends ReadTiming, R, I = V> extends De
    *
    * With a schema, give each changed field as the schema's input. Unchanged fields are not transformed again, and
    * stored fields that the schema does not know are kept. The call fails if it cannot ensure that. See
-   * docs/reference/modify-with-schemas.md.
+   * docs/guides/schemas.md.
    * @example
    * ```ts
    * const tickets = await db.define('tickets');

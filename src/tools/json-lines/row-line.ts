@@ -1,6 +1,6 @@
 /**
  * Encodes and parses a row as a line of JSON, the format of `nokv export` and `nokv import`. See
- * docs/internals/formats/json-lines.md.
+ * docs/reference/json-lines.md.
  *
  *   {"key":"user:42","value":"Ada"}
  *   {"key_base64":"AP8=","value_base64":"AAEC"}     for bytes that are not valid UTF-8

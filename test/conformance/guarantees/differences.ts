@@ -17,10 +17,9 @@ const defined: Where = (_, kind) => kind === 'defined';
 
 const GUARANTEES = 'docs/reference/guarantees.md';
 const INDEXES = 'docs/guides/indexes.md';
-const INDEX_RULES = 'docs/reference/indexes.md';
 const LIMITS = 'docs/reference/limits.md';
 const PROCESSES = 'docs/guides/several-processes.md';
-const TRANSACTIONS = 'docs/reference/transactions.md';
+const TRANSACTIONS = 'docs/guides/transactions.md';
 
 export const DIFFERENCES = {
   'always syncs': [cluster, GUARANTEES, 'No setting weakens this, and the option `durability` has no effect.'],
@@ -58,7 +57,7 @@ export const DIFFERENCES = {
   ],
   'awaits earlier writes': [
     defined,
-    INDEX_RULES,
+    INDEXES,
     "It begins when the program's earlier puts, deletes and batches of all defined collections have ended",
   ],
   'commits blind writes': [
@@ -77,10 +76,10 @@ export const DIFFERENCES = {
     'a row that it has read expires before the commit. | No conflict | Conflict, unless the row was only scanned |',
   ],
   'bounds its history': [embedded, GUARANTEES, 'or if the writes since its start exceed `transactionHistoryBytes`'],
-  'has fewer calls': [defined, INDEX_RULES, 'A defined collection has no `add`, `min` or `max`'],
-  'clears rows in steps': [defined, INDEX_RULES, '`clear` works in steps'],
+  'has fewer calls': [defined, INDEXES, 'A defined collection has no `add`, `min` or `max`'],
+  'clears rows in steps': [defined, INDEXES, '`clear` works in steps'],
   'clears at once': [plain, GUARANTEES, 'follow the rules above, with one exception. Its `clear` works in steps'],
-  'holds all writes for a clear': [cluster, INDEX_RULES, 'On a cluster, all writes to the collection wait.'],
+  'holds all writes for a clear': [cluster, INDEXES, 'On a cluster, all writes to the collection wait.'],
   'has no history window': [embedded, GUARANTEES, 'or on a cluster with [`asOf` or `staleMs`]'],
   'writes only with PD': [
     defined,
@@ -104,11 +103,7 @@ export const DIFFERENCES = {
     GUARANTEES,
     'On a cluster, concurrent writes of one key can share an entry of the Raft log. The watch then delivers only the last of them.',
   ],
-  'merges changes': [
-    defined,
-    INDEX_RULES,
-    'concurrent writes to one key, a [watch](../guides/watch.md) may report only the last.',
-  ],
+  'merges changes': [defined, INDEXES, 'concurrent writes to one key, a [watch](watch.md) may report only the last.'],
   'has cluster time': [
     cluster,
     GUARANTEES,

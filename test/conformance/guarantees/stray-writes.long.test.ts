@@ -1,5 +1,5 @@
 /**
- * Tests the section "Writes outside the transaction" of docs/reference/transactions.md. The test runner fails on an
+ * Tests the section "Writes outside the transaction" of docs/guides/transactions.md. The test runner fails on an
  * unhandled rejection, so the tests that ignore the promise of a write also prove that there is none.
  */
 

@@ -1,7 +1,7 @@
 /**
  * Computes the row that `modify` stores if the schema would not leave the stored row as it is. A Standard Schema can
  * only be run, and not inspected, so the merge compares four versions of each field.
- * docs/reference/modify-with-schemas.md states the rules that result.
+ * docs/guides/schemas.md states the rules that result.
  */
 
 import { isAligned, originsOf } from './pairing.js';
