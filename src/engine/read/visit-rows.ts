@@ -4,7 +4,7 @@ import { KIND_VALUE_POINTER } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import type { RangeOptions } from '../key-range.js';
 import { userKeyOf } from '../key.js';
-import type { DbParts } from '../parts.js';
+import type { ValueLogReader } from '../vlog/reader.js';
 import { openFlat, rowQueryOf } from './open-visible.js';
 import type { ReadState } from './read-view.js';
 
@@ -13,7 +13,7 @@ import type { ReadState } from './read-view.js';
  * database.
  */
 export function visitRows(
-  { valueLog }: Pick<DbParts, 'valueLog'>,
+  { valueLog }: { readonly valueLog: ValueLogReader },
   { state, seq, nowMs }: { readonly state: ReadState; readonly seq: number; readonly nowMs: number },
   range: RangeOptions,
   visit: (key: Uint8Array, value: Uint8Array) => void,

@@ -7,6 +7,7 @@
  */
 
 import { compareArrays } from '../../base/bytes/bytes.js';
+import type { Env } from '../../base/env.js';
 import { ClosedError, NokvError } from '../../base/errors.js';
 import { SEQ_MAX } from '../../base/limits.js';
 import { splitCollectionKey } from '../../base/rows/collection-key.js';
@@ -17,15 +18,24 @@ import { BlockCache } from '../cache/block-cache.js';
 import { KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { FAMILY_SYSTEM, KeyBuffer, userKeyOf } from '../key.js';
-import type { DbParts } from '../parts.js';
 import { hasNewerEntry } from '../read/newer-entries.js';
-import type { ReadState } from '../read/read-view.js';
+import type { PointReader, ReadState } from '../read/read-view.js';
 import { shownKey } from '../shown-key.js';
 import { TableReader } from '../sst/table-reader.js';
+import type { Tree } from '../tree.js';
 import { keyText } from '../txn/write-set.js';
 import { findPending, pendingKeys } from './pending-entries.js';
 import { EarlierOperations } from './resolve-batch.js';
 import type { WriteGroup } from './write-group.js';
+
+/** The parts of the database that the checks read. */
+interface Parts {
+  readonly env: Env;
+  readonly tree: Tree;
+  readonly reader: PointReader;
+  /** Returns undefined once the database is closed. */
+  state(): ReadState | undefined;
+}
 
 /** The part of the write queue that the checks read. */
 interface Queue {
@@ -34,13 +44,13 @@ interface Queue {
 }
 
 export class HiddenWrites {
-  readonly #parts: Pick<DbParts, 'env' | 'tree' | 'reader' | 'state'>;
+  readonly #parts: Parts;
   readonly #queue: () => Queue;
   readonly #key = new KeyBuffer();
   /** No version in the memtables or in the open group is above both this one and the sequence numbers. */
   #versionMax: number;
 
-  constructor(parts: DbParts, queue: () => Queue) {
+  constructor(parts: Parts, queue: () => Queue) {
     this.#parts = parts;
     this.#queue = queue;
     this.#versionMax = this.#state().maxVersion();

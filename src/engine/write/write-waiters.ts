@@ -29,7 +29,7 @@ import { rejectedWith } from '../../base/arguments/checks.js';
 import type { Env } from '../../base/env.js';
 import { BusyError } from '../../base/errors.js';
 import { GIB, KIB, MIB } from '../../base/limits.js';
-import type { KeyBuffer } from '../key.js';
+import type { ReservedKeys } from '../txn/reservation.js';
 import { nothingWritten } from './nothing-written.js';
 import type { Waiter, WriteCounters } from './write-queue-host.js';
 
@@ -49,23 +49,6 @@ const BURST_BYTES_MAX = 32 * MIB;
 const WAITER_BYTES = KIB;
 const NO_CALLERS: readonly object[] = [];
 const NOTHING = (): undefined => undefined;
-
-/** The keys that one transaction reserves (txn/reservation.ts). */
-export interface ReservedKeys {
-  /** Unique among the reservations. An older transaction has a lower number. */
-  readonly age: number;
-  /** The end of the lease on the monotonic clock. */
-  readonly untilMs: number;
-  coversKey(key: KeyBuffer): boolean;
-  /** True if any encoded key in [lower, upper) is reserved. */
-  coversRange(lower: Uint8Array, upper: Uint8Array): boolean;
-  /**
-   * Reports that a write of the holder's own function has waited for this reservation. If it returns true, the
-   * reservation stops stalling writes, but the holder's stalled writes settle only when it is released or its lease
-   * ends.
-   */
-  yieldsToOwnWrite(waitedMs: number): boolean;
-}
 
 export type WaitersEnv = Pick<Env, 'clock' | 'log' | 'asyncContext'>;
 
