@@ -61,6 +61,60 @@ const LAYERS = [
   'commands', // one file per command
 ];
 
+/** The subfolders of `engine` and the files directly in it, lowest first. The same rule holds for them. */
+const ENGINE_LAYERS = [
+  // The data model
+  ...['key.ts', 'shown-key.ts', 'receipt-keys.ts', 'entry.ts', 'value-pointer.ts'],
+  ...['encoded-ranges.ts', 'range-tombstones.ts', 'batch.ts', 'options.ts'],
+  // Building blocks
+  'files', // the names, listing and removal of the files of a workdir
+  'compression', // LZ4
+  'digest', // order-independent digests of rows
+  'hot', // tracking of hot keys
+  'iterators', // the cursor interface, merging, and the memory of keys and values
+  'async', // file reads that do not block the thread
+  'cache', // the block cache and the row cache
+  // Storage formats
+  'wal', // the write-ahead log
+  'vlog', // the value log
+  'sst', // sorted tables, their filters and the table cache
+  'corruption', // findings, and reading past corrupt blocks
+  'memtable',
+  'manifest', // versions and version edits
+  'encryption', // encrypted files and key files
+  'shared', // the memory and messages that the writer thread shares with reader threads
+  // The tree and its reads
+  'tree', // the levels with their open tables, and cursors over them
+  'read-state', // the memtables and tree version that a read pins, point lookups and snapshots
+  ...['requests.ts', 'key-range.ts'], // the options of reads, which may name a snapshot
+  'read', // scans, iterators and asynchronous reads
+  'estimate', // the sizes of key ranges
+  // An open workdir
+  'concurrency', // read sets, write sets, reservations, wait queues and retries
+  'changes', // the change history that watchers resume from
+  'replay', // replaying WAL segments into memtables
+  'core', // the resources of an open database
+  'recovery', // opening a workdir
+  'store-rows', // the locks, commit records and lost ranges in the workdir of a cluster store
+  // Writes and background work
+  'write', // group commit
+  'txn', // optimistic transactions
+  'compaction', // pickers, drop rules, and the flush and compaction jobs
+  'background', // the scheduling of those jobs
+  'external', // ingest and export of tables
+  'threads', // reads from other threads
+  // The database
+  'parts.ts',
+  'watch', // watchers
+  ...['stats.ts', 'atomic-writes.ts', 'rewrite-files.ts', 'read-only-side.ts', 'write-side.ts', 'db.ts'],
+  // What builds on the database
+  'copy', // the files of backups
+  'scrub', // verification of live files
+  'inspect', // reports on a workdir, and salvage
+  'region', // the database as a cluster store uses it
+  'jobs.ts', // the dispatch of jobs in a worker thread
+];
+
 /** Packages that the build puts into the published files. */
 const BUNDLED =
   '^node_modules/(@aws-sdk/client-s3|@codemirror/[^/]+|@exodus/bytes|@lezer/highlight|@oclif/[^/]+|@peculiar/x509|abstract-level|' +
@@ -100,6 +154,28 @@ const layerRules = [
   ),
 ];
 
+/** Returns the rules for the subfolders and files of `parent`. Each may import only from those that come before it. */
+function orderRules(parent, layers) {
+  const paths = layers.map((layer) => pathOf(`${parent}/${layer}`));
+  const inside = anyOf([`${parent}/`]);
+  return [
+    ...paths.map((path, i) =>
+      rule(
+        `order-of-${parent}/${layers[i]}`,
+        `A part of ${parent} imports only the parts before it.`,
+        { path: anyOf([path]) },
+        { path: inside, pathNot: anyOf(paths.slice(0, i + 1)) },
+      ),
+    ),
+    rule(
+      `parts-of-${parent}`,
+      `Give the new folder or file a place in the order of ${parent}.`,
+      { path: inside, pathNot: anyOf(paths) },
+      {},
+    ),
+  ];
+}
+
 /** These parts see less than their layer allows. */
 const isolationRules = [
   only('library/encoding/', [BASE], 'Encodings serve the embedded database and the client alike.'),
@@ -112,7 +188,7 @@ const isolationRules = [
   only('env/(?!workers/worker-entry|metrics/)', [BASE, ENV], 'Only the worker entry runs engine jobs.'),
   only(
     'library/locks/',
-    [BASE, 'base/arguments/', 'engine/txn/attempts\\.ts$'],
+    [BASE, 'base/arguments/', 'engine/concurrency/attempts\\.ts$'],
     'Locks reach a database or a cluster only through LockHost.',
   ),
   only(
@@ -127,7 +203,7 @@ const isolationRules = [
     'library/indexes/(?!embedded/)',
     [
       ...[BASE, 'library/encoding/', 'base/arguments/', 'library/queries/'],
-      'engine/(requests|key-range|shown-key|txn/attempts|txn/modify[a-z-]*)\\.ts$',
+      'engine/(requests|key-range|shown-key|concurrency/(attempts|modify[a-z-]*))\\.ts$',
     ],
     'Indexes reach a database or a cluster only through IndexHost. Only indexes/embedded knows the write queue.',
   ),
@@ -140,7 +216,7 @@ const isolationRules = [
       'library/locks/',
       'library/queries/',
       'library/indexes/(?!embedded/)',
-      'engine/(requests|key-range|txn/attempts|txn/modify[a-z-]*)\\.ts$',
+      'engine/(requests|key-range|concurrency/(attempts|modify[a-z-]*))\\.ts$',
     ],
     'A view reaches a database or a cluster only through the interfaces of library/handles/backend.ts.',
   ),
@@ -182,7 +258,7 @@ const isolationRules = [
         'raft/core/',
         'cluster/config/',
       ],
-      'engine/(requests|options|key|key-range|shown-key|txn/(attempts|guard-rows|modify[a-z-]*|wait-lines))\\.ts$',
+      'engine/(requests|options|key|key-range|shown-key|concurrency/(attempts|guard-rows|modify[a-z-]*|wait-lines))\\.ts$',
       ...['base/arguments/', 'library/queries/', 'library/indexes/', 'library/handles/'],
       'library/types/',
     ],
@@ -192,7 +268,7 @@ const isolationRules = [
     'library/client/admin/',
     [
       ...[BASE, 'base/auth/', ENV, 'cluster/rpc/', 'cluster/config/', 'library/client/'],
-      'engine/(digest/|(options|key)\\.ts$)',
+      'engine/(digest/|(options|key|read/empty-key)\\.ts$)',
     ],
     'Administration reaches stores only through RPCs.',
   ),
@@ -271,20 +347,15 @@ const clientRules = [
 ];
 
 const engineRules = [
+  ...orderRules('engine', ENGINE_LAYERS),
   rule(
-    'sst-knows-no-manifest',
-    'A table knows nothing of the manifest, the log or the memtable. It reads value pointers to add up the bytes that they refer to.',
+    'sst-knows-no-logs',
+    'A table reads neither log. It needs only the size of a value-log record, to add up the bytes that its pointers refer to.',
     { path: '^src/engine/sst/' },
     {
-      path: '^src/engine/(manifest|wal|memtable|compaction|vlog)/',
-      pathNot: '^src/engine/vlog/(format|value-pointer)\\.ts$',
+      path: '^src/engine/(wal|vlog)/',
+      pathNot: '^src/engine/vlog/format\\.ts$',
     },
-  ),
-  rule(
-    'wal-knows-no-memtable',
-    'The write-ahead log does not know its writers.',
-    { path: '^src/engine/wal/' },
-    { path: '^src/engine/(memtable|sst|manifest|compaction|vlog)/' },
   ),
   rule(
     'pickers-are-pure',
@@ -294,14 +365,14 @@ const engineRules = [
   ),
   rule(
     'parts-know-no-db',
-    'db.ts composes the parts of the engine. Only region/cluster-db.ts builds on it.',
-    { path: '^src/engine/[^/]+/', pathNot: '^src/engine/region/cluster-db\\.ts$' },
+    'db.ts composes the parts of the engine. Only the database of a cluster store builds on it.',
+    { path: '^src/engine/[^/]+/', pathNot: '^src/engine/region/(cluster-db|db-with-system-rows)\\.ts$' },
     { path: '^src/engine/db\\.ts$' },
   ),
   rule(
     'parts-know-no-coordinator',
     'Tables, logs, caches and the like do not call the code that coordinates them.',
-    { path: '^src/engine/(?!(background|recovery|write|region|shared)/)[^/]+/' },
+    { path: '^src/engine/(?!(background|recovery|write|region|threads)/)[^/]+/' },
     { path: '^src/engine/(background/background|recovery/recovery|write/write-queue)\\.ts$' },
   ),
 ];

@@ -32,18 +32,6 @@ const ROOTS = [
  * the other rules.
  */
 const MUTUAL_IMPORTS = {
-  'engine/async': ['read'],
-  'engine/background': ['compaction', 'region'],
-  'engine/cache': ['sst'],
-  'engine/compaction': ['inspect'],
-  'engine/digest': ['read'],
-  'engine/external': ['region'],
-  'engine/inspect': ['recovery', 'region'],
-  'engine/iterators': ['sst'],
-  'engine/read': ['vlog', 'write'],
-  'engine/shared': ['write'],
-  'engine/sst': ['vlog'],
-  'engine/txn': ['write'],
   'cluster/raftstore/admin': ['fitness', 'status'],
   'cluster/raftstore/cluster': ['lifecycle'],
   'cluster/raftstore/execute': ['read', 'write'],
@@ -239,9 +227,9 @@ describe('every source file', () => {
   });
 });
 
-describe('the subfolders of engine, raftstore and redis', () => {
+describe('the subfolders of raftstore and redis', () => {
   it('import each other only in the known pairs', () => {
-    const folderOf = (file: string) => /^src\/((?:engine|cluster\/raftstore|redis)\/[^/]+)\//.exec(file)?.[1];
+    const folderOf = (file: string) => /^src\/((?:cluster\/raftstore|redis)\/[^/]+)\//.exec(file)?.[1];
     const edges = new Set<string>();
     for (const file of SOURCES) {
       for (const imported of importsOf(file)) edges.add(`${folderOf(file)} ${folderOf(imported)}`);

@@ -21,7 +21,7 @@ import { type BackupFileJob, type BackupFileResult, type CopyFs, backupFileSteps
 import type { PinnedState } from '../engine/copy/pinned-state.js';
 import { checkValuesBehind } from '../engine/copy/value-check.js';
 import type { DbParts } from '../engine/parts.js';
-import type { TableMeta } from '../engine/table-meta.js';
+import type { TableMeta } from '../engine/sst/table-meta.js';
 import { type StoredFile, storedName } from './format.js';
 import type { ReserveGuard } from './reserve-guard.js';
 import type { Destination, Transfer } from './target/destination.js';

@@ -7,7 +7,7 @@ import { CHECKSUM_CRC32 } from '../base/bytes/crc32.js';
 import type { JobSteps } from '../base/files/job-steps.js';
 import { MIB } from '../base/limits.js';
 import { hex32 } from '../base/text/hex.js';
-import { FIRST_RECORD_AT, type LoggedMemtable } from '../engine/write/logged-memtable.js';
+import { FIRST_RECORD_AT, type LoggedMemtable } from '../engine/memtable/logged-memtable.js';
 
 /** Both checksums of a whole memtable would block the event loop for tens of milliseconds. */
 const STEP_BYTES = MIB;

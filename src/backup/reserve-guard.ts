@@ -10,9 +10,9 @@ import { ClosedError, NokvError } from '../base/errors.js';
 import { KIB } from '../base/limits.js';
 import type { ObjectStore } from '../base/object-store.js';
 import { formatBytes } from '../base/text/units.js';
+import { freeBytes } from '../engine/files/free-bytes.js';
 import type { DbParts } from '../engine/parts.js';
 import { diskUse } from '../engine/write/disk-room.js';
-import { freeBytes } from '../engine/write/free-bytes.js';
 import { directoryBehind } from './target/forwarding-store.js';
 
 /** Two queries of one disk may differ by this much, because of small files that come and go between them. */

@@ -18,9 +18,9 @@ import {
   totalLines,
 } from '../cli/reports/cluster-compaction.js';
 import { watchedGarbageText } from '../cli/reports/segment-table.js';
-import { rewriteFiles } from '../engine/background/rewrite-files.js';
 import type { Db } from '../engine/db.js';
 import { CLUSTER } from '../engine/files/mode-file.js';
+import { rewriteFiles } from '../engine/rewrite-files.js';
 import type { Stats } from '../engine/stats.js';
 import { openWorkdir } from '../library/embedded/open-workdir.js';
 import type { RequestWriter } from '../library/multi-process/member/request-writer.js';

@@ -5,14 +5,14 @@
 
 import { SYSTEM_FAMILY } from '../base/arguments/families.js';
 import { ClosedError, NokvError } from '../base/errors.js';
+import type { LoggedMemtable } from './memtable/logged-memtable.js';
 import type { DbParts } from './parts.js';
-import { LocksInDoubt } from './read/locks-in-doubt.js';
-import type { ReadState } from './read/read-view.js';
-import { overlayOf } from './region/lock-overlay.js';
-import { LOST_RANGES_KEY, mustHaveNoLostRanges } from './region/lost-ranges-row.js';
-import { type DecidedLocks, decideLocks, locksInDoubt } from './region/stored-locks.js';
+import { LocksInDoubt } from './read-state/locks-in-doubt.js';
+import type { ReadState } from './read-state/read-view.js';
 import type { GetOptions } from './requests.js';
-import type { LoggedMemtable } from './write/logged-memtable.js';
+import { overlayOf } from './store-rows/lock-overlay.js';
+import { LOST_RANGES_KEY, mustHaveNoLostRanges } from './store-rows/lost-ranges-row.js';
+import { type DecidedLocks, decideLocks, locksInDoubt } from './store-rows/stored-locks.js';
 
 type ReadOnlyDb = Parameters<typeof decideLocks>[0] & {
   readonly parts: DbParts;

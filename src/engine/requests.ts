@@ -27,7 +27,7 @@ import { NUMBER_FORMAT, type NumberFormat } from '../base/rows/stored-number.js'
 import type { BatchOperation } from './batch.js';
 import { KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE } from './entry.js';
 import { encodeKey, encodeKeyPrefix, keySuccessor, prefixSuccessor } from './key.js';
-import type { Snapshot } from './read/snapshot.js';
+import type { Snapshot } from './read-state/snapshot.js';
 
 /** The options of `getEntry`, `getMany`, `has` and the asynchronous reads. */
 export interface ReadOptions {

@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { memtableIdentitySteps } from '../../src/backup/memtable-identity.js';
 import { MIB } from '../../src/base/limits.js';
 import { Prng } from '../../src/base/prng.js';
-import { FIRST_RECORD_AT } from '../../src/engine/write/logged-memtable.js';
+import { FIRST_RECORD_AT } from '../../src/engine/memtable/logged-memtable.js';
 
 function identityOf(data: Uint8Array, cursor: number, seq = 7) {
   const steps = memtableIdentitySteps({ data, cursor }, seq);

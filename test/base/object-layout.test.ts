@@ -3,12 +3,12 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { expect, it, onTestFinished } from 'vitest';
-import { FlatCursor } from '../../src/engine/iterators/flat-cursor.js';
 import { MergingCursor } from '../../src/engine/iterators/merging.js';
 import { VisibleCursor } from '../../src/engine/iterators/visible.js';
 import { MemtableCursor } from '../../src/engine/memtable/memtable-cursor.js';
 import { Scan } from '../../src/engine/read/scan.js';
 import { TurningCursor } from '../../src/engine/read/turning-cursor.js';
+import { FlatCursor } from '../../src/engine/tree/flat-cursor.js';
 import { TxnCursor } from '../../src/engine/txn/txn-cursor.js';
 import { ClusterScan } from '../../src/library/client/cluster-scan.js';
 import { CallContext } from '../../src/library/client/routing/call-context.js';

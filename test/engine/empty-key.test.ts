@@ -4,9 +4,9 @@ import { describe, expect, it } from 'vitest';
 import { openDb } from '../../src/engine/db.js';
 import { TableWriter } from '../../src/engine/external/table-writer.js';
 import { checkWorkdir } from '../../src/engine/inspect/check-workdir.js';
-import { attachWith } from '../../src/engine/shared/reader.js';
+import { attachWith } from '../../src/engine/threads/reader.js';
 import { createDbEnv, killAndReopen, openSim, rowsOf, text, WORKDIR } from './db-fixture.js';
-import { ThreadHub, WRITER } from './shared/thread-hub.js';
+import { ThreadHub, WRITER } from './threads/thread-hub.js';
 
 describe('the empty key', () => {
   it('works as an inclusive or exclusive bound', async () => {

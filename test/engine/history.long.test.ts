@@ -10,7 +10,7 @@ import type { BatchOperation } from '../../src/engine/batch.js';
 import { openDb } from '../../src/engine/db.js';
 import { KIND_DELETE, KIND_PUT, NO_EXPIRY } from '../../src/engine/entry.js';
 import { writeMode } from '../../src/engine/files/mode-file.js';
-import { listWorkdir } from '../../src/engine/inspect/workdir-files.js';
+import { listWorkdir } from '../../src/engine/files/workdir-files.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { type ClusterDb, openClusterDb } from '../../src/engine/region/cluster-db.js';
 import type { SimEnv } from '../../src/tools/sim/env/sim-env.js';

@@ -1,6 +1,6 @@
 /** Table metas for tests: everything but what a test says is empty. */
 
-import type { TableMeta } from '../../src/engine/table-meta.js';
+import type { TableMeta } from '../../src/engine/sst/table-meta.js';
 
 export function tableMeta(given: Partial<TableMeta> & Pick<TableMeta, 'fileNumber' | 'lower' | 'upper'>): TableMeta {
   return {

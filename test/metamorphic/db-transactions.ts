@@ -1,13 +1,13 @@
 /** The database's side of steps on transactions: model-transactions.ts says what the answers are. */
 
 import { ConflictError, ReadOnlyError } from '../../src/base/errors.js';
+import type { Savepoint } from '../../src/engine/concurrency/write-set.js';
 import type { Db } from '../../src/engine/db.js';
 import { KIND_DELETE, KIND_PUT } from '../../src/engine/entry.js';
 import type { Durability } from '../../src/engine/options.js';
 import type { DbIterator } from '../../src/engine/read/db-iterator.js';
 import type { Row } from '../../src/engine/read/row.js';
 import type { Transaction } from '../../src/engine/txn/transaction.js';
-import type { Savepoint } from '../../src/engine/txn/write-set.js';
 import { type Answer, familyName, keyOf, moved, textOf, textOfRows } from './answers.js';
 import { nameInOrder } from './model-transactions.js';
 import { type ScanSpec, valueText, type WriteSpec } from './program.js';

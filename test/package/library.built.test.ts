@@ -46,20 +46,17 @@ const sourcesOf = (files: readonly string[]): string[] =>
 const EMBEDDED =
   /^(index\.ts$|base\/(?!auth\/)|env\/(?!metrics\/)|(backup|engine|library\/(encoding|locks|queries|indexes|handles|types|embedded))\/)/;
 /** The files in those folders that concern a cluster or the Redis gateway. */
-const OF_CLUSTER = /^(engine\/region|env\/(net|x509))\/|cluster|raft|redis|lua|script-tools/;
+const OF_CLUSTER = /^(engine\/(region|store-rows)|env\/(net|x509))\/|cluster|raft|redis|lua|script-tools/;
 /** Those of them that an embedded database needs too. */
 const SHARED_WITH_CLUSTER = [
   // `listBackups` and `restoreBackup` read the backups of a cluster.
   'backup/cluster-backup.ts',
   // A read-only `open` of a store's workdir, and its synchronous `refresh`, decide the stored locks and refuse lost
   // ranges.
-  'engine/region/changes-since.ts',
-  'engine/region/lock-overlay.ts',
-  'engine/region/lost-ranges-row.ts',
-  'engine/region/stored-locks.ts',
-  'engine/region/transaction-rows.ts',
-  // `Db.ingester` can replace a range.
-  'engine/region/range-cut.ts',
+  'engine/store-rows/lock-overlay.ts',
+  'engine/store-rows/lost-ranges-row.ts',
+  'engine/store-rows/stored-locks.ts',
+  'engine/store-rows/transaction-rows.ts',
   // `Env.net` reports a shortage of descriptors synchronously, and loads the rest of the network code on first use.
   'env/net/descriptor-budget.ts',
   'env/net/lazy-net.ts',

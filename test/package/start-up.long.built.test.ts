@@ -15,7 +15,7 @@ const SOURCES = JSON.parse(readFileSync(join(ROOT, 'dist/chunks.json'), 'utf8'))
 
 /** The parts of the library that a short command gets only by asking for them. */
 const OPTIONAL =
-  /^src\/(backup\/(?!backups)|library\/locks\/(?!local-events)|engine\/(external\/|copy\/|watch\/watcher|shared\/reader)|library\/client|cluster\/(rpc|raftstore)|raft|redis)/;
+  /^src\/(backup\/(?!backups)|library\/locks\/(?!local-events)|engine\/(external\/|copy\/|watch\/watcher|threads\/reader)|library\/client|cluster\/(rpc|raftstore)|raft|redis)/;
 
 /**
  * Answers the probe of the thread pool at once (src/env/pool-bypass.ts). On a busy machine, the pool may not get a core

@@ -20,7 +20,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Prng } from '../../../src/base/prng.js';
-import { ValueMemory } from '../../../src/engine/read/value-memory.js';
+import { ValueMemory } from '../../../src/engine/iterators/value-memory.js';
 import { NodeNet } from '../../../src/env/net/node-net.js';
 
 const MIB = 1024 * 1024;

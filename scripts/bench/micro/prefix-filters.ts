@@ -13,7 +13,7 @@ import { Prng } from '../../../src/base/prng.js';
 import { KIND_PUT } from '../../../src/engine/entry.js';
 import { encodeKey, FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
-import { prefixRulesFor } from '../../../src/engine/read/prefix-filters.js';
+import { prefixRulesFor } from '../../../src/engine/sst/prefix-filters.js';
 import { TableBuilder } from '../../../src/engine/sst/table-builder.js';
 import { NodeFs } from '../../../src/env/node-fs.js';
 import { type Db, open } from '../../../src/index.js';

@@ -33,7 +33,7 @@ import { ThrottledLog } from '../../base/throttled-log.js';
 import { unlessAborted } from '../../base/time/aborted.js';
 import { backoffMs } from '../../base/time/backoff.js';
 import { RateLimiter } from '../../base/time/rate-limiter.js';
-import type { FollowerStats } from '../../engine/backup-log-stats.js';
+import type { FollowerStats } from '../../engine/core/backup-log-stats.js';
 import { originOfChain } from '../history/chain-origin.js';
 import { restoredPointOf } from '../history/continuation.js';
 import { isOfRestore } from '../history/fork-point.js';

@@ -4,9 +4,9 @@
  * numbers go on from there, and its change history retains the later writes.
  */
 
+import { tokenOf } from '../../engine/changes/place.js';
 import type { Db } from '../../engine/db.js';
 import { hubOf, type Listener } from '../../engine/watch/hub.js';
-import { tokenOf } from '../../engine/watch/place.js';
 import type { LogEnd, RowChange } from '../history/log-end.js';
 import type { Continuation } from '../history/origin.js';
 import { DatabaseSink } from './database-sink.js';

@@ -16,7 +16,7 @@ import type { ObjectStore, StoredObject, TargetLock } from '../../base/object-st
 import { type BackupFileJob, type BackupFileResult, mustHaveRoomToCopy } from '../../engine/copy/file-copy.js';
 import { BACKUPS_NAME } from '../../engine/files/file-names.js';
 import type { VersionEdit } from '../../engine/manifest/version-edit.js';
-import type { TableMeta } from '../../engine/table-meta.js';
+import type { TableMeta } from '../../engine/sst/table-meta.js';
 import { type Catalog, decodeEntry, neededNames, readCatalog, unreadableEntry } from '../catalog.js';
 import {
   type BackupHead,

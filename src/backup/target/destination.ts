@@ -7,7 +7,7 @@
 import type { Fs, FsFile } from '../../base/env.js';
 import type { BackupFileJob, BackupFileResult } from '../../engine/copy/file-copy.js';
 import type { VersionEdit } from '../../engine/manifest/version-edit.js';
-import type { TableMeta } from '../../engine/table-meta.js';
+import type { TableMeta } from '../../engine/sst/table-meta.js';
 import type { BackupHead, StoredFile } from '../format.js';
 
 /** What the running backup does for its destination. */

@@ -11,10 +11,10 @@ import { MIB } from '../../base/limits.js';
 import type { ObjectStore } from '../../base/object-store.js';
 import { BlockCache } from '../../engine/cache/block-cache.js';
 import type { BackupFileJob, BackupFileResult } from '../../engine/copy/file-copy.js';
-import { MemoryFile } from '../../engine/external/memory-file.js';
+import { MemoryFile } from '../../engine/files/memory-file.js';
 import type { VersionEdit } from '../../engine/manifest/version-edit.js';
+import type { TableMeta } from '../../engine/sst/table-meta.js';
 import { TableReader } from '../../engine/sst/table-reader.js';
-import type { TableMeta } from '../../engine/table-meta.js';
 import { neededNames, readCatalog } from '../catalog.js';
 import {
   type BackupHead,

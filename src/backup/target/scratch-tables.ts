@@ -3,7 +3,7 @@
  * target.
  */
 
-import { MemoryFile } from '../../engine/external/memory-file.js';
+import { MemoryFile } from '../../engine/files/memory-file.js';
 
 export class ScratchTables {
   readonly #files = new Map<string, MemoryFile>();

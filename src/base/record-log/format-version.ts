@@ -13,7 +13,7 @@
 
 /**
  * The newest version, which new workdirs get; u16 on disk. An existing workdir keeps its own
- * (engine/write/format-gate.ts).
+ * (engine/core/format-gate.ts).
  */
 export const FORMAT_VERSION = 5;
 

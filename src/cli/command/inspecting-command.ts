@@ -9,7 +9,7 @@
 
 import type { Command } from '@oclif/core/command';
 import { NokvError } from '../../base/errors.js';
-import type { Finding } from '../../engine/inspect/findings.js';
+import type { Finding } from '../../engine/corruption/findings.js';
 import type { CorruptionAdvice } from '../../tools/diagnose/inspect/corruption-advice.js';
 import { fold, foldOnTerminal } from '../format/fold.js';
 import type { KeyFormat } from '../format/key-format.js';

@@ -26,7 +26,7 @@ import {
   unescapeText,
 } from '../../base/text/escaped-text.js';
 import { jsonErrorReason } from '../../base/text/secrets.js';
-import type { ReportedRange } from '../../engine/inspect/findings.js';
+import type { ReportedRange } from '../../engine/corruption/findings.js';
 
 export const KEY_FORMATS = ['auto', 'utf8', 'hex', 'base64', 'escaped'] as const;
 export type KeyFormat = (typeof KEY_FORMATS)[number];

@@ -1,6 +1,6 @@
 /** Formats the findings of a workdir inspection as text. */
 
-import type { Finding } from '../../engine/inspect/findings.js';
+import type { Finding } from '../../engine/corruption/findings.js';
 import { formatKey, formatRange, type KeyFormat } from '../format/key-format.js';
 
 /** The column at which the text of a finding begins, after its kind. */

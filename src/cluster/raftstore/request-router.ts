@@ -7,7 +7,7 @@ import { WHOLE_REGION } from '../../base/cluster-ids.js';
 import type { Clock } from '../../base/env.js';
 import { lacksDescriptors } from '../../base/errors.js';
 import { containsKey, FIRST_KEY } from '../../base/key-range.js';
-import { unreadableFileOf } from '../../engine/inspect/bad-sectors.js';
+import { unreadableFileOf } from '../../engine/corruption/bad-sectors.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import type { Call, Request, Result, RpcResponse } from '../rpc/messages/calls.js';
 import { BLANK_RECORD, CLUSTER_VERSION_OF_PROTOCOL_4 } from '../rpc/messages/cluster-record.js';

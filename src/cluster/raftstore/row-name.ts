@@ -1,7 +1,7 @@
 /** The strings by which rows and transactions are found in a Map. */
 
 import { rowName } from '../../base/rows/row-name.js';
-import type { LockRecord } from '../../engine/region/transaction-rows.js';
+import type { LockRecord } from '../../engine/store-rows/transaction-rows.js';
 import { transactionName } from '../rpc/messages/txn.js';
 
 /**

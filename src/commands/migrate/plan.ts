@@ -2,7 +2,7 @@ import { NokvError } from '../../base/errors.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { workdirFlag } from '../../cli/flags/common-flags.js';
 import { toggle } from '../../cli/flags/flag-builders.js';
-import type { Finding } from '../../engine/inspect/findings.js';
+import type { Finding } from '../../engine/corruption/findings.js';
 import type { Plan } from '../../tools/migrate/plan.js';
 
 export default class MigratePlan extends InspectingCommand<typeof MigratePlan> {

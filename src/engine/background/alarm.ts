@@ -6,7 +6,7 @@
  */
 
 import type { Clock, Timer } from '../../base/env.js';
-import type { TrustedClock } from './trusted-clock.js';
+import type { TrustedClock } from '../compaction/trusted-clock.js';
 
 /** Times that lie closer together share one call. */
 const DELAY_MS_MIN = 1000;

@@ -17,10 +17,10 @@ import { NokvError } from '../../base/errors.js';
 import { Poller } from '../../base/time/poll.js';
 import { hasExpired } from '../compaction/garbage.js';
 import type { SweepPlan, SweepStep } from '../compaction/sweep-job.js';
-import type { Core } from '../core.js';
+import type { Core } from '../core/core.js';
+import { freeBytes } from '../files/free-bytes.js';
 import type { MemtableMetrics } from '../memtable/memtable.js';
 import { passFullDisk } from '../write/disk-room.js';
-import { freeBytes } from '../write/free-bytes.js';
 import type { CompactionPlan, CompactionRunner } from './compaction-runner.js';
 
 /** A sweep waits this long for readers to let go of obsolete files. */

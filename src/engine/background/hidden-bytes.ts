@@ -11,12 +11,12 @@ import { MIB, SEQ_MAX } from '../../base/limits.js';
 import type { Retention } from '../compaction/drop-rules.js';
 import { rangesMeet } from '../encoded-ranges.js';
 import { KIND_VALUE_POINTER } from '../entry.js';
+import { estimateTableBytes } from '../estimate/range-estimate.js';
+import type { LoggedMemtable } from '../memtable/logged-memtable.js';
 import type { TombstoneSet } from '../range-tombstones.js';
-import { estimateTableBytes } from '../read/range-estimate.js';
-import { rawValueLogBytes } from '../table-meta.js';
-import type { Level, OpenTable, TreeVersion } from '../tree-version.js';
-import { pointerLength } from '../vlog/value-pointer.js';
-import type { LoggedMemtable } from '../write/logged-memtable.js';
+import { rawValueLogBytes } from '../sst/table-meta.js';
+import type { Level, OpenTable, TreeVersion } from '../tree/tree-version.js';
+import { pointerLength } from '../value-pointer.js';
 
 /** Fewer hidden bytes than this do not justify a flush or a compaction. */
 export const HIDDEN_BYTES_MIN = 8 * MIB;

@@ -5,7 +5,7 @@
  */
 
 import { KIB } from '../../base/limits.js';
-import type { LoggedMemtable } from '../write/logged-memtable.js';
+import type { LoggedMemtable } from '../memtable/logged-memtable.js';
 
 /** The length of the intervals that are judged. */
 export const IDLE_MS = 1000;

@@ -11,11 +11,11 @@ import { memtableBudgetFor } from '../../base/default-sizes.js';
 import type { Clock, Timer } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { KIB, MIB } from '../../base/limits.js';
-import type { Core } from '../core.js';
+import type { Core } from '../core/core.js';
 import type { ArenaPool } from '../memtable/arena-pool.js';
+import type { LoggedMemtable } from '../memtable/logged-memtable.js';
 import { MemtableBudget, type Tenant } from '../memtable/memtable-budget.js';
 import { hasRoomToSpare } from '../write/disk-room.js';
-import type { LoggedMemtable } from '../write/logged-memtable.js';
 
 /** The account is updated whenever the active memtable has grown by this much. */
 const STEP_BYTES = 64 * KIB;

@@ -8,6 +8,8 @@ import { compareArrays } from '../../base/bytes/bytes.js';
 import { MIB } from '../../base/limits.js';
 import type { DeletedValues } from '../compaction/deleted-values.js';
 import { diskBytes } from '../compaction/garbage.js';
+import type { SegmentReport } from '../compaction/gc-picker.js';
+import { thinned } from '../compaction/sample.js';
 import {
   entryBytes,
   entryExpiresAt,
@@ -21,15 +23,13 @@ import {
   KIND_DELETE,
   NO_EXPIRY,
 } from '../entry.js';
+import type { LoggedMemtable } from '../memtable/logged-memtable.js';
 import type { Memtable } from '../memtable/memtable.js';
-import { sumOfBytes } from '../table-meta.js';
-import type { TreeVersion } from '../tree-version.js';
-import type { SegmentReport } from '../vlog/gc-picker.js';
-import { pointerLength } from '../vlog/value-pointer.js';
-import type { LoggedMemtable } from '../write/logged-memtable.js';
-import { NEVER } from './garbage-forecast.js';
+import { NEVER } from '../sst/garbage-forecast.js';
+import { sumOfBytes } from '../sst/table-meta.js';
+import type { TreeVersion } from '../tree/tree-version.js';
+import { pointerLength } from '../value-pointer.js';
 import { HIDDEN_BYTES_MIN } from './hidden-bytes.js';
-import { thinned } from './sample.js';
 
 /** The garbage that justifies a flush, as a share of the files and in bytes. Both must be reached. */
 export interface FlushRule {

@@ -5,8 +5,8 @@
 
 import { NokvError } from '../../base/errors.js';
 import { touches } from '../compaction/cold-ranges.js';
-import type { TableMeta } from '../table-meta.js';
-import type { Tree } from '../tree.js';
+import type { TableMeta } from '../sst/table-meta.js';
+import type { Tree } from '../tree/tree.js';
 
 export class TableOverlaps {
   readonly #tree: Tree;

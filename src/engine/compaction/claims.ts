@@ -9,7 +9,7 @@
 import { assert } from '../../base/assert.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import { rangesMeet } from '../encoded-ranges.js';
-import type { TableMeta } from '../table-meta.js';
+import type { TableMeta } from '../sst/table-meta.js';
 
 interface LevelRange extends EncodedRange {
   readonly level: number;

@@ -13,8 +13,8 @@ import { CorruptionError } from '../../base/errors.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import type { BlockCache } from '../cache/block-cache.js';
 import { hullOf, rangesMeet } from '../encoded-ranges.js';
+import { sumOfBytes } from '../sst/table-meta.js';
 import { TableReader } from '../sst/table-reader.js';
-import { sumOfBytes } from '../table-meta.js';
 import type { CompactionJob } from './job-spec.js';
 
 /** A table is examined in this many pieces, and one with fewer blocks is never split. */

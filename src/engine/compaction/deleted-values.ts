@@ -6,15 +6,15 @@
 
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { NokvError } from '../../base/errors.js';
-import { thinned } from '../background/sample.js';
 import { KIND_DELETE, KIND_VALUE_POINTER } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { hashEncodedKey } from '../key.js';
 import type { Memtable } from '../memtable/memtable.js';
+import type { TableMeta } from '../sst/table-meta.js';
 import type { TableReader } from '../sst/table-reader.js';
-import type { TableMeta } from '../table-meta.js';
-import type { Tree } from '../tree.js';
-import { pointerLength } from '../vlog/value-pointer.js';
+import type { Tree } from '../tree/tree.js';
+import { pointerLength } from '../value-pointer.js';
+import { thinned } from './sample.js';
 
 /**
  * The number of keys that stand for a memtable or table. It is small, because each may cost the main thread a read of a

@@ -30,10 +30,10 @@ import { assert } from '../../base/assert.js';
 import { compareArrays, compareBytes } from '../../base/bytes/bytes.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import { SEQ_MAX } from '../../base/limits.js';
-import { NEVER } from '../background/garbage-forecast.js';
 import { rangesMeet } from '../encoded-ranges.js';
 import { KIND_DELETE, NO_EXPIRY } from '../entry.js';
 import type { PieceWalk, RangeTombstones } from '../range-tombstones.js';
+import { NEVER } from '../sst/garbage-forecast.js';
 
 /** Copy the entry. */
 export const KEEP = 0;

@@ -3,12 +3,12 @@
  */
 
 import { MIB } from '../../base/limits.js';
-import { dueOf, HALF, NEVER, QUARTER, shareOf, SOME } from '../background/garbage-forecast.js';
-import { LEAP_HOLD_MS } from '../background/trusted-clock.js';
 import type { MemtableMetrics } from '../memtable/memtable.js';
-import { type TableMeta, valueLogBytes } from '../table-meta.js';
+import { dueOf, HALF, NEVER, QUARTER, shareOf, SOME } from '../sst/garbage-forecast.js';
+import { type TableMeta, valueLogBytes } from '../sst/table-meta.js';
 import type { Retention } from './drop-rules.js';
 import { LAST_LEVEL, tablesBytes, tablesOf, type Tree } from './score.js';
+import { LEAP_HOLD_MS } from './trusted-clock.js';
 
 /** Share of tombstones among entries that makes a table worth a compaction. */
 const TOMBSTONE_RATIO = 0.5;

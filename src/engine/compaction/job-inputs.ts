@@ -4,9 +4,9 @@ import type { EncodedRange } from '../../base/key-range.js';
 import { outsideOf } from '../encoded-ranges.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { MergingCursor } from '../iterators/merging.js';
-import { RunCursor } from '../iterators/run-cursor.js';
 import { type RangeTombstone, RangeTombstones } from '../range-tombstones.js';
-import { sumOfBytes } from '../table-meta.js';
+import { sumOfBytes } from '../sst/table-meta.js';
+import { RunCursor } from '../tree/run-cursor.js';
 import type { CompactionJobInput } from './job-spec.js';
 import type { TableAccess, TableSource } from './table-access.js';
 

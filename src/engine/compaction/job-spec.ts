@@ -9,7 +9,7 @@
 import type { EncodedRange } from '../../base/key-range.js';
 import type { MemtableDescriptor } from '../memtable/memtable.js';
 import type { PlainPrefixRule } from '../sst/prefix-rules.js';
-import type { TableMeta, ValueLogReference } from '../table-meta.js';
+import type { TableMeta, ValueLogReference } from '../sst/table-meta.js';
 import type { Retention } from './drop-rules.js';
 
 /** How tables are written. */

@@ -7,7 +7,7 @@
  */
 
 import type { JobEnv } from '../../base/env.js';
-import { sumOfBytes } from '../table-meta.js';
+import { sumOfBytes } from '../sst/table-meta.js';
 import { DropRules, KeptFragments } from './drop-rules.js';
 import { JobInputs } from './job-inputs.js';
 import type { CompactionJob, CompactionResult } from './job-spec.js';

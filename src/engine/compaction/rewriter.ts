@@ -11,11 +11,11 @@
 import { copyBytes, EMPTY_BYTES, sharedPrefixLength } from '../../base/bytes/bytes.js';
 import { ClosedError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
-import { NEVER } from '../background/garbage-forecast.js';
 import { KIND_DELETE, KIND_VALUE_POINTER, NO_EXPIRY } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
-import type { ValueLogReference } from '../table-meta.js';
-import { pointerFileNumber, pointerLength } from '../vlog/value-pointer.js';
+import { NEVER } from '../sst/garbage-forecast.js';
+import type { ValueLogReference } from '../sst/table-meta.js';
+import { pointerFileNumber, pointerLength } from '../value-pointer.js';
 import { DROP_COVERED, DROP_SHADOWED, HOLD, HOLD_EXPIRED, KEEP, type DropRules } from './drop-rules.js';
 import type { RewriteStatistics } from './job-spec.js';
 import type { TableOutputs } from './table-outputs.js';

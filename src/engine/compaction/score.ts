@@ -9,7 +9,7 @@
  */
 
 import { LEVEL_COUNT } from '../../base/limits.js';
-import type { TableMeta } from '../table-meta.js';
+import type { TableMeta } from '../sst/table-meta.js';
 import type { Claims } from './claims.js';
 
 /** Size ratio of neighbouring levels. */

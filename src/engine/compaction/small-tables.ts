@@ -6,7 +6,7 @@
 
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { GIB, MIB } from '../../base/limits.js';
-import type { TableMeta } from '../table-meta.js';
+import type { TableMeta } from '../sst/table-meta.js';
 
 /** Tables that one merge takes. */
 const GROUP_MAX = 64;

@@ -8,10 +8,10 @@
 
 import { ClosedError } from '../../base/errors.js';
 import { KIB, MIB } from '../../base/limits.js';
-import { slotOf } from '../background/garbage-forecast.js';
 import { rangesMeet } from '../encoded-ranges.js';
 import { KIND_VALUE_POINTER, NO_EXPIRY } from '../entry.js';
-import { pointerFileNumber, pointerLength } from '../vlog/value-pointer.js';
+import { slotOf } from '../sst/garbage-forecast.js';
+import { pointerFileNumber, pointerLength } from '../value-pointer.js';
 import { hasExpired } from './garbage.js';
 import type { CompactionJobInput } from './job-spec.js';
 import type { Tree } from './score.js';

@@ -6,7 +6,7 @@
 import type { FsFile } from '../../base/env.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import type { RangeTombstone } from '../range-tombstones.js';
-import type { TableMeta } from '../table-meta.js';
+import type { TableMeta } from '../sst/table-meta.js';
 
 /** A table being written. The methods are those of TableBuilder. */
 export interface TableSink {

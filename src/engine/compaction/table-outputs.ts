@@ -23,7 +23,7 @@ import { tableName } from '../files/file-names.js';
 import { discardFiles, syncAndClose } from '../files/new-files.js';
 import { newIdentity } from '../files/unique-identity.js';
 import type { RangeTombstone } from '../range-tombstones.js';
-import type { TableMeta } from '../table-meta.js';
+import type { TableMeta } from '../sst/table-meta.js';
 import type { KeptFragments, KeptTombstones } from './drop-rules.js';
 import type { TableAccess, TableSink } from './table-access.js';
 

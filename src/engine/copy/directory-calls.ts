@@ -14,9 +14,9 @@ import { writeWhole } from '../../base/files/write-whole.js';
 import { BlockCache } from '../cache/block-cache.js';
 import { makeDirectorySteps, syncAncestorsSteps } from '../files/durable-directory.js';
 import { LOCK_NAME } from '../files/file-names.js';
+import { freeBytes } from '../files/free-bytes.js';
+import type { TableMeta } from '../sst/table-meta.js';
 import { TableReader } from '../sst/table-reader.js';
-import type { TableMeta } from '../table-meta.js';
-import { freeBytes } from '../write/free-bytes.js';
 import { type BackupFileJob, type BackupFileResult, backupFileSteps } from './file-copy.js';
 
 export interface DirectoryEntry extends FileStat {

@@ -11,7 +11,7 @@ import { entryKeyLength, entryKeyStart, entrySeq, entryValueLength, entryValueSt
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import type { Memtable } from '../memtable/memtable.js';
 import { TableBuilder, type TableBuilderOptions } from '../sst/table-builder.js';
-import type { TableMeta } from '../table-meta.js';
+import type { TableMeta } from '../sst/table-meta.js';
 
 /** The work per step, in bytes. */
 const STEP_BYTES = MIB / 2;

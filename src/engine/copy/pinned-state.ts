@@ -11,11 +11,11 @@ import { ClosedError, CorruptionError, hasCode, NokvError } from '../../base/err
 import { MIB } from '../../base/limits.js';
 import { MergingCursor } from '../iterators/merging.js';
 import type { ValueLogState } from '../manifest/version.js';
+import type { LoggedMemtable } from '../memtable/logged-memtable.js';
 import type { DbParts } from '../parts.js';
-import { Hold, ReadState } from '../read/read-view.js';
-import type { TableMeta } from '../table-meta.js';
-import type { OpenTable } from '../tree-version.js';
-import type { LoggedMemtable } from '../write/logged-memtable.js';
+import { Hold, ReadState } from '../read-state/read-view.js';
+import type { TableMeta } from '../sst/table-meta.js';
+import type { OpenTable } from '../tree/tree-version.js';
 
 /** An active value-log segment of at least this size is sealed first. Otherwise each backup would copy it again. */
 const SEGMENT_WORTH_ENDING = 4 * MIB;

@@ -18,8 +18,8 @@ import { userKeyOf } from '../key.js';
 import { ListedCursor, type ListedEntries } from '../memtable/listed-cursor.js';
 import { type RangeTombstone, RangeTombstones } from '../range-tombstones.js';
 import type { BuilderMemory } from '../sst/builder-memory.js';
+import { pointerRawLength } from '../value-pointer.js';
 import { ValueLogFile, ValueLogReader } from '../vlog/reader.js';
-import { pointerRawLength } from '../vlog/value-pointer.js';
 import { type TableContent, TableInMemory } from './table-in-memory.js';
 
 /** What to read, and how much of it. */

@@ -10,15 +10,15 @@ import type { Clock } from '../../base/env.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import { tableSettings } from '../background/compaction-runner.js';
 import type { CompactionJobInput, ValueLogSource } from '../compaction/job-spec.js';
-import type { Core } from '../core.js';
+import type { Core } from '../core/core.js';
+import { reportedRangeOf } from '../corruption/findings.js';
 import { rangesMeet } from '../encoded-ranges.js';
 import { newIdentity } from '../files/unique-identity.js';
-import { reportedRangeOf } from '../inspect/findings.js';
 import { encodeKey, userKeyOf } from '../key.js';
 import type { ListedEntries } from '../memtable/listed-cursor.js';
 import type { Memtable } from '../memtable/memtable.js';
 import type { RangeTombstone } from '../range-tombstones.js';
-import type { ReadState } from '../read/read-view.js';
+import type { ReadState } from '../read-state/read-view.js';
 import type { RangeTable, RangeTableJob, RangeTablePlan } from './range-table-job.js';
 
 const LANE = 'range-table';

@@ -7,13 +7,13 @@ import { detach } from '../../base/bytes/bytes.js';
 import { crc32Of } from '../../base/bytes/crc32.js';
 import { KIB } from '../../base/limits.js';
 import type { TableSettings } from '../compaction/job-spec.js';
+import { LZ4 } from '../compression/codec.js';
 import { BackupDigest, type BackupTotals } from '../digest/backup-digest.js';
 import { KIND_PUT } from '../entry.js';
-import { MemoryFile } from '../external/memory-file.js';
 import { ROW_SEQ } from '../external/table-writer.js';
+import { MemoryFile } from '../files/memory-file.js';
 import { userKeyOf } from '../key.js';
 import type { BuilderMemory } from '../sst/builder-memory.js';
-import { LZ4 } from '../sst/codec.js';
 import { EXTERNAL_FILE_NUMBER } from '../sst/format.js';
 import { TableBuilder } from '../sst/table-builder.js';
 

@@ -5,9 +5,9 @@
  */
 
 import { KIND_VALUE_POINTER } from '../entry.js';
-import type { OpenTable } from '../tree-version.js';
+import type { OpenTable } from '../tree/tree-version.js';
+import { pointerFileNumber, pointerStart } from '../value-pointer.js';
 import type { ValueLogReader } from '../vlog/reader.js';
-import { pointerFileNumber, pointerStart } from '../vlog/value-pointer.js';
 
 /** The number of entries per step. */
 const STEP_ENTRIES = 4096;

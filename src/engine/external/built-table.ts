@@ -1,7 +1,7 @@
 /** The description of an external table that a table writer or an export returns. */
 
+import { reportedRangeOf } from '../corruption/findings.js';
 import { publicFamilyOf } from '../digest/family-totals.js';
-import { reportedRangeOf } from '../inspect/findings.js';
 import type { FamilyName } from '../options.js';
 import type { ExternalFile } from './external-outputs.js';
 

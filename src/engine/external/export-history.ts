@@ -21,16 +21,16 @@ import { ClosedError, IoError } from '../../base/errors.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import { KIB, SEQ_MAX } from '../../base/limits.js';
 import { Prng } from '../../base/prng.js';
-import { NEVER } from '../background/garbage-forecast.js';
 import { JobInputs } from '../compaction/job-inputs.js';
 import type { CompactionJobInput, ValueLogSource } from '../compaction/job-spec.js';
 import type { TableAccess } from '../compaction/table-access.js';
 import { KIND_DELETE, KIND_PUT, KIND_VALUE_POINTER, NO_EXPIRY } from '../entry.js';
+import type { MemoryFile } from '../files/memory-file.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import type { RangeTombstones } from '../range-tombstones.js';
+import { NEVER } from '../sst/garbage-forecast.js';
 import { ValueLogFile, ValueLogReader } from '../vlog/reader.js';
 import { ExternalOutputs, type OutputPlan } from './external-outputs.js';
-import type { MemoryFile } from './memory-file.js';
 import { ROW_SEQ } from './table-writer.js';
 
 export interface PartLimits {

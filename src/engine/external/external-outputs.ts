@@ -27,17 +27,17 @@ import {
 } from '../../base/files/sync-steps.js';
 import { KIB } from '../../base/limits.js';
 import type { TableSettings } from '../compaction/job-spec.js';
+import { LZ4 } from '../compression/codec.js';
 import { makeDirectorySteps } from '../files/durable-directory.js';
+import { MemoryFile } from '../files/memory-file.js';
 import { discardFiles, syncAndClose } from '../files/new-files.js';
 import { newIdentity } from '../files/unique-identity.js';
 import type { RangeTombstone } from '../range-tombstones.js';
 import { shownKey } from '../shown-key.js';
-import { LZ4 } from '../sst/codec.js';
 import { FactCounter } from '../sst/external-facts.js';
 import { EXTERNAL_FILE_NUMBER } from '../sst/format.js';
 import { TableBuilder } from '../sst/table-builder.js';
-import type { TableMeta } from '../table-meta.js';
-import { MemoryFile } from './memory-file.js';
+import type { TableMeta } from '../sst/table-meta.js';
 import { removeTablesLater } from './remove-tables.js';
 
 export interface OutputPlan {

@@ -19,8 +19,8 @@ import { BlockCache } from '../cache/block-cache.js';
 import { readBack } from '../files/new-files.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM } from '../key.js';
 import type { ExternalFacts } from '../sst/external-facts.js';
+import type { TableMeta } from '../sst/table-meta.js';
 import { TableReader } from '../sst/table-reader.js';
-import type { TableMeta } from '../table-meta.js';
 import { removeTables } from './remove-tables.js';
 
 export interface IngestSource {

@@ -8,7 +8,7 @@ import { rangesMeet } from '../encoded-ranges.js';
 import type { AddTable } from '../manifest/version-edit.js';
 import type { Version } from '../manifest/version.js';
 import { freeBase } from '../sst/external-facts.js';
-import type { TableMeta } from '../table-meta.js';
+import type { TableMeta } from '../sst/table-meta.js';
 import type { PlacedTable } from './ingest-job.js';
 
 export interface IngestPlan {

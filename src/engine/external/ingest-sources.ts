@@ -9,8 +9,8 @@ import { NokvError, typeError } from '../../base/errors.js';
 import { refusePlainSource } from '../encryption/single-files.js';
 import { tableName } from '../files/file-names.js';
 import type { FamilyName } from '../options.js';
-import type { TableMeta } from '../table-meta.js';
-import type { Tree } from '../tree.js';
+import type { TableMeta } from '../sst/table-meta.js';
+import type { Tree } from '../tree/tree.js';
 import { builtTableOf } from './built-table.js';
 import type { IngestJob, PlacedTable } from './ingest-job.js';
 

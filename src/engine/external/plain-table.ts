@@ -8,17 +8,17 @@ import { compareBytes, copyBytes } from '../../base/bytes/bytes.js';
 import type { Fs, FsFile } from '../../base/env.js';
 import { CorruptionError, NokvError } from '../../base/errors.js';
 import { ENCODED_KEY_BYTES_MAX, KEY_BYTES_MAX, KIB } from '../../base/limits.js';
-import { NEVER } from '../background/garbage-forecast.js';
 import { BlockCache } from '../cache/block-cache.js';
 import { KIND_DELETE, KIND_PUT } from '../entry.js';
+import { MemoryFile } from '../files/memory-file.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { isEncodedKey, ROW_FAMILIES, userKeyLength, userKeyOf } from '../key.js';
 import { FactCounter } from '../sst/external-facts.js';
 import { EXTERNAL_FILE_NUMBER } from '../sst/format.js';
+import { NEVER } from '../sst/garbage-forecast.js';
 import { TableBuilder, type TableBuilderOptions } from '../sst/table-builder.js';
+import type { TableMeta } from '../sst/table-meta.js';
 import { TableReader } from '../sst/table-reader.js';
-import type { TableMeta } from '../table-meta.js';
-import { MemoryFile } from './memory-file.js';
 import { ROW_SEQ } from './table-writer.js';
 
 /** The keys of one column family from `first` to `last`, both inclusive. */

@@ -12,10 +12,10 @@ import { entrySeq, KIND_DELETE, KIND_VALUE_POINTER, NO_EXPIRY } from '../entry.j
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { MergingCursor } from '../iterators/merging.js';
 import { RangeTombstones } from '../range-tombstones.js';
-import type { History } from '../read/snapshot.js';
+import type { History } from '../read-state/snapshot.js';
+import { sumOfBytes } from '../sst/table-meta.js';
 import type { TableReader } from '../sst/table-reader.js';
-import { sumOfBytes } from '../table-meta.js';
-import { pointerFileNumber, pointerLength } from '../vlog/value-pointer.js';
+import { pointerFileNumber, pointerLength } from '../value-pointer.js';
 import type { Inspection } from './open-inspection.js';
 import { memtableOf, tombstonesOfLog } from './wal-entries.js';
 import type { WalInspection } from './wal-inspection.js';

@@ -6,6 +6,8 @@
 
 import { compareArrays, compareBytes, equalBytes } from '../../base/bytes/bytes.js';
 import { RECORD_HEADER_BYTES, scanRecords } from '../../base/record-log/record-log.js';
+import { type ReportedRange, reportedRangeOf } from '../corruption/findings.js';
+import { soundEntries } from '../corruption/sound-entries.js';
 import {
   entryKeyLength,
   entryKeyStart,
@@ -20,14 +22,12 @@ import {
 import { encodeKey, familyName, hashEncodedKey, keySuccessor } from '../key.js';
 import type { VersionEdit } from '../manifest/version-edit.js';
 import type { TableReader } from '../sst/table-reader.js';
+import { pointerFileNumber, pointerLength, pointerStart } from '../value-pointer.js';
 import { readRecord } from '../vlog/reader.js';
-import { pointerFileNumber, pointerLength, pointerStart } from '../vlog/value-pointer.js';
-import { type ReportedRange, reportedRangeOf } from './findings.js';
 import { recoveredEnds } from './lost-values.js';
 import type { Inspection } from './open-inspection.js';
 import { openSalvageSources, type SalvageSources } from './salvage-sources.js';
 import { type Gap, mayBeNewer, mayHold } from './salvage.js';
-import { soundEntries } from './sound-entries.js';
 import { entryOfWal, type WalInspection } from './wal-inspection.js';
 
 /**

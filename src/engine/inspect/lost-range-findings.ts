@@ -3,10 +3,10 @@
  * missing.
  */
 
+import { reportedRangeOf } from '../corruption/findings.js';
 import { hullOf } from '../encoded-ranges.js';
 import { MEMBER_MODES, readMode } from '../files/mode-file.js';
-import { decodeLostRanges, lossOf, LOST_RANGES_KEY, type LostRange } from '../region/lost-ranges-row.js';
-import { reportedRangeOf } from './findings.js';
+import { decodeLostRanges, lossOf, LOST_RANGES_KEY, type LostRange } from '../store-rows/lost-ranges-row.js';
 import type { Inspection } from './open-inspection.js';
 import { readSystemRow } from './salvage.js';
 

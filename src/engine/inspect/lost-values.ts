@@ -4,8 +4,8 @@
  */
 
 import { crashOf } from '../../base/record-log/record-log-tail.js';
-import { ValueProbe } from '../recovery/value-probe.js';
-import { firstLostValue, recordToCut } from '../recovery/wal-recovery.js';
+import { ValueProbe } from '../replay/value-probe.js';
+import { firstLostValue, recordToCut } from '../replay/wal-recovery.js';
 import type { Inspection } from './open-inspection.js';
 import type { WalInspection } from './wal-inspection.js';
 

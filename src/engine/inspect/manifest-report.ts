@@ -3,11 +3,11 @@
  * sound and the files it names are there.
  */
 
+import { type Finding, type ReportedRange, reportedRangeOf } from '../corruption/findings.js';
 import type { VersionEdit } from '../manifest/version-edit.js';
-import type { TableMeta } from '../table-meta.js';
-import { valueLogBytes } from '../table-meta.js';
+import type { TableMeta } from '../sst/table-meta.js';
+import { valueLogBytes } from '../sst/table-meta.js';
 import { listStrays } from './check-workdir.js';
-import { type Finding, type ReportedRange, reportedRangeOf } from './findings.js';
 import type { Inspection } from './open-inspection.js';
 
 /** Where the next record of the log goes, as far as can be told without its writer. */

@@ -7,12 +7,12 @@
 import { CorruptionError } from '../../base/errors.js';
 import { LOG_HEADER_BYTES } from '../../base/record-log/record-log.js';
 import { BlockCache } from '../cache/block-cache.js';
+import { FILE_MISSING, reportedRangeOf } from '../corruption/findings.js';
 import { isNewerLog } from '../recovery/left-over-logs.js';
+import type { TableMeta } from '../sst/table-meta.js';
 import { TableReader } from '../sst/table-reader.js';
-import type { TableMeta } from '../table-meta.js';
 import { decodeValueLogHeader, VALUE_LOG_HEADER_BYTES } from '../vlog/format.js';
 import { ValueLogFile, ValueLogReader } from '../vlog/reader.js';
-import { FILE_MISSING, reportedRangeOf } from './findings.js';
 import type { Inspection } from './open-inspection.js';
 import { inspectWal, type WalInspection } from './wal-inspection.js';
 

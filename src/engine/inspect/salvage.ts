@@ -12,18 +12,18 @@
 import { compareArrays, equalBytes } from '../../base/bytes/bytes.js';
 import { CorruptionError } from '../../base/errors.js';
 import { SEQ_MAX } from '../../base/limits.js';
+import { type Finding, reportedRangeOf } from '../corruption/findings.js';
+import { SoundCursor } from '../corruption/sound-cursor.js';
+import { type EntryRange, soundEntries } from '../corruption/sound-entries.js';
 import { KIND_DELETE, KIND_VALUE_POINTER, NO_EXPIRY } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { MergingCursor } from '../iterators/merging.js';
 import { encodeKey, FAMILY_SYSTEM, hashEncodedKey, keySuccessor, userKeyOf } from '../key.js';
 import { RangeTombstones } from '../range-tombstones.js';
+import type { TableMeta } from '../sst/table-meta.js';
 import type { TableReader } from '../sst/table-reader.js';
-import type { TableMeta } from '../table-meta.js';
-import { type Finding, reportedRangeOf } from './findings.js';
 import type { Inspection } from './open-inspection.js';
 import { isManifestCut, openSalvageSources, type SalvageSources } from './salvage-sources.js';
-import { SoundCursor } from './sound-cursor.js';
-import { type EntryRange, soundEntries } from './sound-entries.js';
 import { memtableOf, tombstonesOfLog } from './wal-entries.js';
 
 /** A row, owned by the receiver. */

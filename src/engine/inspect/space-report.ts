@@ -10,17 +10,17 @@
  */
 
 import { runSliced, runWhole } from '../../base/time/sliced-work.js';
-import type { History } from '../read/snapshot.js';
-import { sumOfBytes } from '../table-meta.js';
+import type { SegmentReport } from '../compaction/gc-picker.js';
+import type { Finding } from '../corruption/findings.js';
+import { sumOfStoredBytes, type WorkdirFile } from '../files/workdir-files.js';
+import type { History } from '../read-state/snapshot.js';
+import { sumOfBytes } from '../sst/table-meta.js';
 import { VALUE_LOG_HEADER_BYTES } from '../vlog/format.js';
-import type { SegmentReport } from '../vlog/gc-picker.js';
 import { type CheckOptions, unusedFiles } from './check-workdir.js';
 import { type JudgedEntries, judgeEntries } from './entry-judge.js';
-import type { Finding } from './findings.js';
 import type { Inspection } from './open-inspection.js';
 import { isManifestCut } from './salvage-sources.js';
 import { collectableBytes, segmentReports } from './value-log-report.js';
-import { sumOfStoredBytes, type WorkdirFile } from './workdir-files.js';
 
 export type SpaceCategory = keyof typeof CATEGORIES;
 

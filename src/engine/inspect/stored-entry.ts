@@ -2,7 +2,7 @@
 
 import { KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE, KIND_VALUE_POINTER, NO_EXPIRY } from '../entry.js';
 import { familyName, isEncodedKey, isFamilyEnd, userKeyOf } from '../key.js';
-import { pointerFileNumber, pointerLength, pointerStart } from '../vlog/value-pointer.js';
+import { pointerFileNumber, pointerLength, pointerStart } from '../value-pointer.js';
 
 export type DumpedKind = 'put' | 'delete' | 'pointer' | 'range-delete' | 'unknown';
 

@@ -5,13 +5,13 @@ import type { Env, Fs } from '../../base/env.js';
 import type { CorruptionError } from '../../base/errors.js';
 import { SLICE_BYTES, type SlicedWork } from '../../base/time/sliced-work.js';
 import { BlockCache } from '../cache/block-cache.js';
+import { type Finding, FindingList, type ReportedRange, reportedRangeOf } from '../corruption/findings.js';
+import { type EntryRange, soundEntries } from '../corruption/sound-entries.js';
 import { KIND_RANGE_DELETE, NO_EXPIRY } from '../entry.js';
 import { tableName } from '../files/file-names.js';
+import type { TableMeta } from '../sst/table-meta.js';
 import { TableReader } from '../sst/table-reader.js';
-import type { TableMeta } from '../table-meta.js';
-import { type Finding, FindingList, type ReportedRange, reportedRangeOf } from './findings.js';
 import type { Inspection } from './open-inspection.js';
-import { type EntryRange, soundEntries } from './sound-entries.js';
 import { type DumpedEntry, dumpEntry } from './stored-entry.js';
 import { readOneFile, splitPath } from './wal-report.js';
 

@@ -9,7 +9,9 @@
 import { viewOf } from '../../base/bytes/codec.js';
 import { CorruptionError } from '../../base/errors.js';
 import { SLICE_BYTES, type SlicedWork } from '../../base/time/sliced-work.js';
+import type { FindingList } from '../corruption/findings.js';
 import { hashEncodedKey, userKeyOf } from '../key.js';
+import { pointerFileNumber, pointerLength, pointerStart } from '../value-pointer.js';
 import { VALUE_LOG_HEADER_BYTES, VALUE_RECORD_HEADER_BYTES } from '../vlog/format.js';
 import {
   checkRecord,
@@ -18,8 +20,6 @@ import {
   recordValueLength,
   type ValueLogFile,
 } from '../vlog/reader.js';
-import { pointerFileNumber, pointerLength, pointerStart } from '../vlog/value-pointer.js';
-import type { FindingList } from './findings.js';
 import type { SegmentInspection } from './open-inspection.js';
 
 /** Bytes read at a time. */

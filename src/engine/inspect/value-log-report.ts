@@ -5,10 +5,10 @@
 
 import { IoError } from '../../base/errors.js';
 import { groupBy } from '../../base/group-by.js';
+import { decodeIndex, INDEX_NAME } from '../changes/index-file.js';
+import { type SegmentReport, valueLogGarbage } from '../compaction/gc-picker.js';
+import type { Finding } from '../corruption/findings.js';
 import { CHANGES_DIRECTORY } from '../files/file-names.js';
-import { type SegmentReport, valueLogGarbage } from '../vlog/gc-picker.js';
-import { decodeIndex, INDEX_NAME } from '../watch/index-file.js';
-import type { Finding } from './findings.js';
 import type { Inspection } from './open-inspection.js';
 
 export interface ValueLogReport {

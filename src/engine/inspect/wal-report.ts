@@ -3,12 +3,12 @@
 import type { Env, Fs } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { scanRecords } from '../../base/record-log/record-log.js';
+import { type Finding, FindingList } from '../corruption/findings.js';
 import { unlockFile } from '../encryption/single-files.js';
 import { parseFileName } from '../files/file-names.js';
+import { ReadOnlyFs } from '../files/read-only-fs.js';
 import { walTypeName } from '../wal/format.js';
-import { type Finding, FindingList } from './findings.js';
 import type { Inspection } from './open-inspection.js';
-import { ReadOnlyFs } from './read-only-fs.js';
 import { type DumpedEntry, dumpEntry } from './stored-entry.js';
 import { entryOfWal, inspectWal, readRecords, type WalInspection } from './wal-inspection.js';
 

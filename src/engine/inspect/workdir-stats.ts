@@ -4,15 +4,15 @@
  */
 
 import { BlockCache } from '../cache/block-cache.js';
-import { TableCache } from '../cache/table-cache.js';
 import { Claims } from '../compaction/claims.js';
 import { treeShape } from '../compaction/score.js';
 import { entryKind, KIND_RANGE_DELETE } from '../entry.js';
+import { freeBytes } from '../files/free-bytes.js';
 import { HotRing } from '../hot/hot-ring.js';
 import { resolveOptions } from '../options.js';
+import { TableCache } from '../sst/table-cache.js';
 import { levelStats, lsmStats, replayEstimateMs, type WorkdirStats } from '../stats.js';
 import { WAL_BATCH } from '../wal/format.js';
-import { freeBytes } from '../write/free-bytes.js';
 import type { Inspection } from './open-inspection.js';
 import { segmentReports } from './value-log-report.js';
 

@@ -11,7 +11,7 @@ import { compareArrays } from '../../base/bytes/bytes.js';
 import { CorruptionError } from '../../base/errors.js';
 import { fail, type Fields, fieldsOf, ShapeError } from '../../base/json-fields.js';
 import { FILE_NUMBER_MAX, LEVEL_COUNT, SEQ_MAX } from '../../base/limits.js';
-import type { TableMeta, ValueLogReference } from '../table-meta.js';
+import type { TableMeta, ValueLogReference } from '../sst/table-meta.js';
 
 export interface AddTable {
   readonly level: number;

@@ -9,7 +9,7 @@
 
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { LEVEL_COUNT } from '../../base/limits.js';
-import type { TableMeta } from '../table-meta.js';
+import type { TableMeta } from '../sst/table-meta.js';
 import type { AddTable, AddWal, RemoveTable, SealWal, VersionEdit } from './version-edit.js';
 
 export interface ValueLogState {

@@ -11,14 +11,14 @@ import { ClosedError, rangeError } from '../../base/errors.js';
 import type { ForeignRows } from '../../base/rows/foreign-keys.js';
 import { KIND_VALUE_POINTER } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
+import type { ValueMemory } from '../iterators/value-memory.js';
 import { encodeKey, keySuccessor } from '../key.js';
+import type { Hold } from '../read-state/read-view.js';
+import { pointerRawLength } from '../value-pointer.js';
 import { VALUE_RECORD_HEADER_BYTES } from '../vlog/format.js';
 import type { ValueLogReader } from '../vlog/reader.js';
-import { pointerRawLength } from '../vlog/value-pointer.js';
-import type { Hold } from './read-view.js';
 import { userKey, valueOf } from './row.js';
 import { skipForeign } from './skip-foreign.js';
-import type { ValueMemory } from './value-memory.js';
 
 export class DbIterator {
   readonly #cursor: EntryCursor;

@@ -12,10 +12,10 @@
 import { compareArrays, compareBytes } from '../../base/bytes/bytes.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import type { DeadKeyObserver, ProgressListener } from '../iterators/entry-cursor.js';
-import type { RowQuery } from '../iterators/flat-cursor.js';
 import type { TombstoneSet } from '../range-tombstones.js';
-import type { Level } from '../tree-version.js';
-import type { ReadState } from './read-view.js';
+import type { ReadState } from '../read-state/read-view.js';
+import type { RowQuery } from '../tree/flat-cursor.js';
+import type { Level } from '../tree/tree-version.js';
 
 /** A seek is tried at one of this many dead keys, because it costs more than the few steps over a short range. */
 const SKIP_KEYS = 16;

@@ -14,12 +14,12 @@ import type { EncodedRange } from '../../base/key-range.js';
 import { settleLayout } from '../../base/object-layout.js';
 import { KIND_DELETE, NO_EXPIRY } from '../entry.js';
 import type { DeadEntry, DeadKeyObserver, DeadRunObserver } from '../iterators/entry-cursor.js';
-import type { RowQuery } from '../iterators/flat-cursor.js';
 import { MergingCursor } from '../iterators/merging.js';
 import { VisibleCursor } from '../iterators/visible.js';
 import { keySuccessor } from '../key.js';
-import type { Marks } from './dead-ranges.js';
-import type { ReadState } from './read-view.js';
+import type { Marks } from '../read-state/dead-ranges.js';
+import type { ReadState } from '../read-state/read-view.js';
+import type { RowQuery } from '../tree/flat-cursor.js';
 import { openSources } from './sources.js';
 
 /**

@@ -7,8 +7,8 @@
 import { KIND_DELETE, KIND_VALUE_POINTER } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { decodeUserKey, userKeyLength } from '../key.js';
+import { begun, type Hold } from '../read-state/read-view.js';
 import type { ValueLogReader } from '../vlog/reader.js';
-import { begun, type Hold } from './read-view.js';
 
 /** One stored entry, as `Db.storedEntries` yields it. The caller owns its arrays. */
 export interface StoredEntry {

@@ -1,8 +1,8 @@
 /** Lets a scan of a store's workdir succeed if its limit ends it before the first key in doubt (locks-in-doubt.ts). */
 
 import { familyOf } from '../../base/arguments/families.js';
+import type { LocksInDoubt } from '../read-state/locks-in-doubt.js';
 import { rangeOf, type ScanOptions } from '../requests.js';
-import type { LocksInDoubt } from './locks-in-doubt.js';
 
 /**
  * Returns bounds that exclude all keys in doubt, if the scan reaches its limit before them. Otherwise it returns

@@ -8,7 +8,7 @@ import { compareArrays, compareBytes } from '../../base/bytes/bytes.js';
 import { KIND_DELETE, NO_EXPIRY } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { userKeyOf } from '../key.js';
-import type { ReadState } from './read-view.js';
+import type { ReadState } from '../read-state/read-view.js';
 
 /** A leader looks up each of these keys without a pause. */
 export const PUT_KEYS_MAX = 10_000;

@@ -6,16 +6,16 @@
 import { checkVersion } from '../../base/arguments/checks.js';
 import { familyOf } from '../../base/arguments/families.js';
 import { SEQ_MAX } from '../../base/limits.js';
-import { FlatCursor, type RowQuery } from '../iterators/flat-cursor.js';
-import { FlatSource } from '../iterators/flat-source.js';
 import { MergingCursor } from '../iterators/merging.js';
 import { VisibleCursor } from '../iterators/visible.js';
+import type { ReadState } from '../read-state/read-view.js';
 import { rangeOf, type ScanOptions } from '../requests.js';
 import { BlockFeed, UNKNOWN_BYTES } from '../sst/block-feed.js';
+import { ScanSpan } from '../sst/scan-span.js';
+import { FlatCursor, type RowQuery } from '../tree/flat-cursor.js';
+import { FlatSource } from '../tree/flat-source.js';
 import { DeadKeys } from './dead-keys.js';
 import { DeadRuns } from './dead-runs.js';
-import type { ReadState } from './read-view.js';
-import { ScanSpan } from './scan-span.js';
 import { openCursors, runsFor } from './sources.js';
 
 /**

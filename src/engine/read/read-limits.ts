@@ -2,9 +2,9 @@
 
 import { checkVersion } from '../../base/arguments/checks.js';
 import { SEQ_MAX } from '../../base/limits.js';
+import type { ReadLimits } from '../read-state/read-view.js';
+import type { SnapshotRegistry } from '../read-state/snapshot.js';
 import type { ReadOptions } from '../requests.js';
-import type { ReadLimits } from './read-view.js';
-import type { SnapshotRegistry } from './snapshot.js';
 
 /** `visibleSeq` applies when there is no snapshot. Throws for a bad version, and for a closed or foreign snapshot. */
 export function limitsOf(

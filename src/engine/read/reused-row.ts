@@ -11,8 +11,8 @@
 import { copyBytes } from '../../base/bytes/bytes.js';
 import { WASM } from '../../base/bytes/wasm.js';
 import { KIB } from '../../base/limits.js';
+import { HEAP_VALUE_MAX, type ValueMemory } from '../iterators/value-memory.js';
 import { type Row, type RowBytes, type RowMaker, userKey, type ValueCopier } from './row.js';
-import { HEAP_VALUE_MAX, type ValueMemory } from './value-memory.js';
 
 const EMPTY: Uint8Array = new Uint8Array(0);
 /** A longer value gets memory of its own. */

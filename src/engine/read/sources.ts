@@ -5,11 +5,11 @@
 
 import { KIB } from '../../base/limits.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
-import { RunCursor } from '../iterators/run-cursor.js';
+import type { ReadState } from '../read-state/read-view.js';
+import type { ScanSpan } from '../sst/scan-span.js';
 import type { TableCursorOptions } from '../sst/table-cursor.js';
-import type { Level, OpenTable, TreeVersion } from '../tree-version.js';
-import type { ReadState } from './read-view.js';
-import type { ScanSpan } from './scan-span.js';
+import { RunCursor } from '../tree/run-cursor.js';
+import type { Level, OpenTable, TreeVersion } from '../tree/tree-version.js';
 
 /** Small enough that the data stays in the CPU cache until its values are copied. */
 const READAHEAD_BYTES = 64 * KIB;

@@ -7,9 +7,9 @@ import { assert } from '../../base/assert.js';
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { settleLayout } from '../../base/object-layout.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
-import type { RowQuery } from '../iterators/flat-cursor.js';
+import type { ReadState } from '../read-state/read-view.js';
+import type { RowQuery } from '../tree/flat-cursor.js';
 import { openFlat, openVisible } from './open-visible.js';
-import type { ReadState } from './read-view.js';
 
 export class TurningCursor implements EntryCursor {
   valid = false;

@@ -4,9 +4,9 @@ import { KIND_VALUE_POINTER } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import type { RangeOptions } from '../key-range.js';
 import { userKeyOf } from '../key.js';
+import type { ReadState } from '../read-state/read-view.js';
 import type { ValueLogReader } from '../vlog/reader.js';
 import { openFlat, rowQueryOf } from './open-visible.js';
-import type { ReadState } from './read-view.js';
 
 /**
  * Visits the rows that are visible at `seq` and the wall time `nowMs`. `visit` borrows the bytes, and must not use the

@@ -10,8 +10,8 @@ import { KIB } from '../../base/limits.js';
 import type { LogPosition } from '../../base/record-log/record-log.js';
 import { bucketName, VALUE_LOG_DIRECTORY } from '../files/file-names.js';
 import type { Version } from '../manifest/version.js';
-import type { Tree } from '../tree.js';
-import { isKept, type ReplayedSegment } from './wal-recovery.js';
+import { isKept, type ReplayedSegment } from '../replay/wal-recovery.js';
+import type { Tree } from '../tree/tree.js';
 
 /**
  * Makes the unsealed WAL segments durable. Data that the previous process wrote but did not sync may exist only in the

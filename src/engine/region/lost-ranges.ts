@@ -16,9 +16,9 @@ import { joinRanges, outsideOf, rangesMeet } from '../encoded-ranges.js';
 import { KIND_PUT } from '../entry.js';
 import { encodeKey, FAMILY_DEFAULT, FAMILY_SYSTEM, keySuccessor, REGION_FAMILIES } from '../key.js';
 import type { Durability } from '../options.js';
+import { rangeIn } from '../read/changes-since.js';
 import type { EntryReader } from '../read/entry-reader.js';
-import { rangeIn } from './changes-since.js';
-import { decodeLostRanges, encodeLostRanges, LOST_RANGES_KEY, type LostRange } from './lost-ranges-row.js';
+import { decodeLostRanges, encodeLostRanges, LOST_RANGES_KEY, type LostRange } from '../store-rows/lost-ranges-row.js';
 
 /** The part of the database that holds the system row. */
 interface RowStore {

@@ -17,12 +17,12 @@ import type { Background } from '../background/background.js';
 import type { CompactionPlan, CompactionRunner } from '../background/compaction-runner.js';
 import type { GarbageSizes } from '../compaction/garbage-job.js';
 import { diskBytes } from '../compaction/garbage.js';
+import type { SegmentReport } from '../compaction/gc-picker.js';
 import { LAST_LEVEL, tablesOf } from '../compaction/score.js';
 import { rangesMeet } from '../encoded-ranges.js';
 import type { Options } from '../options.js';
 import type { DbParts } from '../parts.js';
-import { sumOfBytes, type TableMeta } from '../table-meta.js';
-import type { SegmentReport } from '../vlog/gc-picker.js';
+import { sumOfBytes, type TableMeta } from '../sst/table-meta.js';
 
 /**
  * A value-log segment, or a table that its forecast does not select, is rewritten if at least this share of it is

@@ -3,7 +3,7 @@
 import { compareArrays } from '../../base/bytes/bytes.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import type { ExportedPart, ExportedTable } from '../external/export-history.js';
-import { type TableMeta, valueLogBytes } from '../table-meta.js';
+import { type TableMeta, valueLogBytes } from '../sst/table-meta.js';
 
 /** What an export needs from the database. */
 export interface RegionExportHost {

@@ -21,12 +21,12 @@ import { Backoff } from '../../base/time/backoff.js';
 import type { CompactionPlan, CompactionRunner } from '../background/compaction-runner.js';
 import { ALL_KEYS } from '../compaction/job-spec.js';
 import type { CompactionInput } from '../compaction/picker.js';
+import type { CutSalvage } from '../compaction/range-cut.js';
 import { isUnreadable } from '../compaction/salvage-job.js';
-import type { DbWithSystemRows } from '../db-with-system-rows.js';
 import { outsideOf, rangesMeet } from '../encoded-ranges.js';
 import { parseFileName } from '../files/file-names.js';
+import type { DbWithSystemRows } from './db-with-system-rows.js';
 import { userKeysOf } from './lost-ranges.js';
-import type { CutSalvage } from './range-cut.js';
 
 /**
  * The pause after a salvage has failed, for example on a full disk. It doubles, up to the maximum, while the file stays

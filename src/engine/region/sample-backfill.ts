@@ -6,11 +6,11 @@
 
 import { hasCode, IoError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
-import type { Core } from '../core.js';
+import type { Core } from '../core/core.js';
 import { SCRUB_LANE } from '../scrub/file-scrub.js';
 import { TABLE_STEP_MIN } from '../sst/size-samples.js';
-import { dataBytes, rawValueLogBytes, sumOfBytes, type TableMeta } from '../table-meta.js';
-import type { OpenTable } from '../tree-version.js';
+import { dataBytes, rawValueLogBytes, sumOfBytes, type TableMeta } from '../sst/table-meta.js';
+import type { OpenTable } from '../tree/tree-version.js';
 import type { SampleJob, SampleResult } from './sample-job.js';
 
 /** The average rate at which table files are read. */

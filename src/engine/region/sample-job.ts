@@ -7,8 +7,8 @@ import type { Fs } from '../../base/env.js';
 import { ClosedError, CorruptionError, IoError } from '../../base/errors.js';
 import type { BlockCache } from '../cache/block-cache.js';
 import { type SizeSample, SizeSampler } from '../sst/size-samples.js';
+import type { TableMeta } from '../sst/table-meta.js';
 import { TableReader } from '../sst/table-reader.js';
-import type { TableMeta } from '../table-meta.js';
 
 export interface SampleJob {
   readonly kind: 'sample';

@@ -6,11 +6,11 @@
 
 import { CorruptionError, errorFromPlain } from '../../base/errors.js';
 import { MAGIC_MANIFEST, MAGIC_WAL } from '../../base/record-log/record-log.js';
-import type { Core } from '../core.js';
+import type { Core } from '../core/core.js';
 import { CURRENT_NAME } from '../files/file-names.js';
 import { readCurrent } from '../manifest/current.js';
 import type { EntryReader } from '../read/entry-reader.js';
-import type { TableMeta } from '../table-meta.js';
+import type { TableMeta } from '../sst/table-meta.js';
 import type { ScrubJob, ScrubResult, ScrubTarget } from './scrub-job.js';
 
 /** The part of the database that the scrub uses beside its core. */

@@ -16,13 +16,13 @@ import {
   tagOf,
 } from '../../base/record-log/record-log.js';
 import type { BlockCache } from '../cache/block-cache.js';
+import { withBadSectors } from '../corruption/bad-sectors.js';
 import { KIND_VALUE_POINTER } from '../entry.js';
-import { withBadSectors } from '../inspect/bad-sectors.js';
+import type { TableMeta } from '../sst/table-meta.js';
 import { TableReader } from '../sst/table-reader.js';
-import type { TableMeta } from '../table-meta.js';
+import { pointerFileNumber, pointerLength, pointerStart } from '../value-pointer.js';
 import { VALUE_LOG_HEADER_BYTES, VALUE_RECORD_HEADER_BYTES } from '../vlog/format.js';
 import { checkRecord, readRecord, ValueLogFile } from '../vlog/reader.js';
-import { pointerFileNumber, pointerLength, pointerStart } from '../vlog/value-pointer.js';
 
 interface TablePlace {
   readonly path: string;

@@ -13,9 +13,9 @@
 
 import { compareBytes } from '../../base/bytes/bytes.js';
 import { FLAG_EXPIRY, FLAG_VERSION, KIND_MASK, NO_EXPIRY } from '../entry.js';
+import type { LookupResult } from '../iterators/lookup-result.js';
 import type { KeyBuffer } from '../key.js';
 import { RESTART_BYTES } from './format.js';
-import type { LookupResult } from './lookup-result.js';
 
 const SEARCH_ABSENT = 0;
 export const SEARCH_FOUND = 1;

@@ -15,8 +15,8 @@
  */
 
 import { OUTPUT_START, type Wasm } from '../../base/bytes/wasm.js';
+import { sequenceAt } from '../compression/lz4-js.js';
 import { entriesEnd, isDataBlock, readU32 } from './block-search.js';
-import { sequenceAt } from './lz4-js.js';
 
 /**
  * The limit on a block's compressed length and on its payload length, because a position has 16 bits for each offset.

@@ -6,11 +6,11 @@
 import { TextDecoder, TextEncoder } from 'node:util';
 import { asBuffer } from '../../base/bytes/bytes.js';
 import { CorruptionError } from '../../base/errors.js';
-import { forecastOf } from '../background/garbage-forecast.js';
-import type { TableMeta, ValueLogReference } from '../table-meta.js';
 import { decodeExternalFacts, type ExternalFacts } from './external-facts.js';
 import { isIdentity } from './format.js';
+import { forecastOf } from './garbage-forecast.js';
 import type { PlainPrefixRule } from './prefix-rules.js';
+import type { TableMeta, ValueLogReference } from './table-meta.js';
 
 /** The options that the table was built with. They are informational, except for `prefixFilters`. */
 export interface TableOptionsRecord {

@@ -17,8 +17,8 @@ import { KIB, MIB } from '../../base/limits.js';
 import { KIND_VALUE_POINTER } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { FAMILY_SYSTEM } from '../key.js';
+import { pointerRawLength } from '../value-pointer.js';
 import { VALUE_RECORD_HEADER_BYTES } from '../vlog/format.js';
-import { pointerRawLength } from '../vlog/value-pointer.js';
 
 export interface SizeSample {
   readonly family: number;

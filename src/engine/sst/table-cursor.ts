@@ -18,10 +18,10 @@ import { copyBytes, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { KIB } from '../../base/limits.js';
 import type { BlockCache } from '../cache/block-cache.js';
 import type { BlockOwner } from '../cache/block-owner.js';
+import { CODEC_NONE } from '../compression/codec.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { BlockCursor } from './block-cursor.js';
 import type { BlockIndex } from './block-index.js';
-import { CODEC_NONE } from './codec.js';
 import { BLOCK_TRAILER_BYTES } from './format.js';
 import type { TableFile } from './table-file.js';
 

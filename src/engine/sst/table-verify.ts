@@ -8,18 +8,18 @@ import { compareArrays, compareBytes, EMPTY_BYTES } from '../../base/bytes/bytes
 import { CorruptionError, FormatError } from '../../base/errors.js';
 import { SLICE_BYTES, type SlicedWork } from '../../base/time/sliced-work.js';
 import type { BufferPool } from '../cache/buffer-pool.js';
+import { CODEC_NONE } from '../compression/codec.js';
 import { KIND_DELETE, KIND_VALUE_POINTER } from '../entry.js';
 import { hashEncodedKey, isEncodedKey } from '../key.js';
-import type { TableMeta } from '../table-meta.js';
 import { BlockCursor } from './block-cursor.js';
 import { BlockIndex } from './block-index.js';
 import { filterMayContain, FILTER_LINE_BYTES, isFilter } from './bloom.js';
-import { CODEC_NONE } from './codec.js';
 import { type ExternalFacts, FactCounter, sameFacts } from './external-facts.js';
 import type { Footer } from './format.js';
 import { NO_PREFIX_RULES, type PrefixRules, prefixRulesOf } from './prefix-rules.js';
 import { decodeProperties } from './properties.js';
 import type { TableFile } from './table-file.js';
+import type { TableMeta } from './table-meta.js';
 import { decodeRangeTombstones } from './tombstone-block.js';
 
 /** Bytes of the file checked so far, and its length. */

@@ -6,20 +6,20 @@
 import { compareBytes } from '../../base/bytes/bytes.js';
 import type { ConflictError, ConflictReason } from '../../base/errors.js';
 import type { EncodedRange } from '../../base/key-range.js';
+import { isGuardText } from '../concurrency/guard-rows.js';
+import type { ReadSet } from '../concurrency/read-set.js';
+import type { RecentWrite, RecentWrites } from '../concurrency/recent-writes.js';
+import type { Footprint } from '../concurrency/reservation.js';
+import { CONTENDED_KEYS_MAX, type Ticket } from '../concurrency/wait-lines.js';
+import { keyText, type WriteSet } from '../concurrency/write-set.js';
 import { mergeSpans, spanOf } from '../encoded-ranges.js';
 import { MergingCursor } from '../iterators/merging.js';
 import { keySuccessor, userKeyOf } from '../key.js';
 import type { RangeFragment, TombstoneSet } from '../range-tombstones.js';
+import type { ReadState } from '../read-state/read-view.js';
 import { stepOverOld } from '../read/newer-entries.js';
-import type { ReadState } from '../read/read-view.js';
 import { openSources } from '../read/sources.js';
 import { conflictOn } from '../shown-key.js';
-import { isGuardText } from './guard-rows.js';
-import type { ReadSet } from './read-set.js';
-import type { RecentWrite, RecentWrites } from './recent-writes.js';
-import type { Footprint } from './reservation.js';
-import { CONTENDED_KEYS_MAX, type Ticket } from './wait-lines.js';
-import { keyText, type WriteSet } from './write-set.js';
 
 /**
  * Returns the conflict of a transaction that began at `sinceSeq`, or undefined. `reads` is undefined if reads are not

@@ -18,13 +18,13 @@ import { compareArrays, compareBytes, detach, EMPTY_BYTES } from '../../base/byt
 import type { EncodedRange } from '../../base/key-range.js';
 import { settleLayout } from '../../base/object-layout.js';
 import type { ExpiringReads } from '../../base/rows/expiring-reads.js';
+import type { ReadSet, ReadSpan } from '../concurrency/read-set.js';
+import type { ScannedRange } from '../concurrency/reservation.js';
+import { firstWriteAt, keyText, type PendingWrite } from '../concurrency/write-set.js';
 import { spanOf } from '../encoded-ranges.js';
 import { KIND_PUT, NO_EXPIRY } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { keySuccessor } from '../key.js';
-import type { ReadSet, ReadSpan } from './read-set.js';
-import type { ScannedRange } from './reservation.js';
-import { firstWriteAt, keyText, type PendingWrite } from './write-set.js';
 
 /** How a move affects the row cursor. */
 const STAY = 0;

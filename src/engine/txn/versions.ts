@@ -13,10 +13,10 @@ import { KIND_DELETE, KIND_VALUE_POINTER } from '../entry.js';
 import { MergingCursor } from '../iterators/merging.js';
 import { encodeKey, keySuccessor } from '../key.js';
 import type { FamilyName } from '../options.js';
-import { begun, Hold, type ReadState } from '../read/read-view.js';
-import { ScanSpan } from '../read/scan-span.js';
-import type { Snapshot, SnapshotRegistry } from '../read/snapshot.js';
+import { begun, Hold, type ReadState } from '../read-state/read-view.js';
+import type { Snapshot, SnapshotRegistry } from '../read-state/snapshot.js';
 import { openSources } from '../read/sources.js';
+import { ScanSpan } from '../sst/scan-span.js';
 import type { ValueLogReader } from '../vlog/reader.js';
 
 /** The options of `Db.versions`. */

@@ -8,9 +8,9 @@
 
 import { viewOf } from '../../base/bytes/codec.js';
 import type { RowCache } from '../cache/row-cache.js';
+import type { LookupResult } from '../iterators/lookup-result.js';
 import { hashEncodedKey, KeyBuffer } from '../key.js';
-import type { LookupResult } from '../sst/lookup-result.js';
-import { pointerFileNumber, pointerStart } from './value-pointer.js';
+import { pointerFileNumber, pointerStart } from '../value-pointer.js';
 
 /** A zero byte, and the file number, the offset and the checksum seed of the segment as u32. */
 const KEY_BYTES = 13;

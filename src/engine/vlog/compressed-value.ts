@@ -11,8 +11,8 @@
 import { copyBytes } from '../../base/bytes/bytes.js';
 import { readU32, writeU32 } from '../../base/bytes/codec.js';
 import { KIB, VALUE_BYTES_MAX } from '../../base/limits.js';
-import { compressedBytesMax } from '../sst/compression-backoff.js';
-import { compressLz4, decompressLz4 } from '../sst/lz4.js';
+import { compressedBytesMax } from '../compression/compression-backoff.js';
+import { compressLz4, decompressLz4 } from '../compression/lz4.js';
 
 const PIECE_BYTES = 256 * KIB; // on disk, frozen
 const LENGTH_BYTES = 4; // on disk, frozen

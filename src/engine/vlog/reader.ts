@@ -10,9 +10,10 @@ import type { Fs, FsFile } from '../../base/env.js';
 import { CorruptionError, IoError } from '../../base/errors.js';
 import { KIB, MIB } from '../../base/limits.js';
 import type { RowCache } from '../cache/row-cache.js';
-import { ValueMemory } from '../read/value-memory.js';
-import { CODEC_LZ4, CODEC_NONE } from '../sst/codec.js';
-import { LookupResult } from '../sst/lookup-result.js';
+import { CODEC_LZ4, CODEC_NONE } from '../compression/codec.js';
+import { LookupResult } from '../iterators/lookup-result.js';
+import { ValueMemory } from '../iterators/value-memory.js';
+import { pointerFileNumber, pointerLength, pointerStart } from '../value-pointer.js';
 import { CachedValues } from './cached-values.js';
 import { compressedValueLength, decompressValue } from './compressed-value.js';
 import {
@@ -24,7 +25,6 @@ import {
   type ValueLogHeader,
 } from './format.js';
 import { type JoinedRead, joinReads, type RecordPlace } from './joined-reads.js';
-import { pointerFileNumber, pointerLength, pointerStart } from './value-pointer.js';
 
 /** One open segment. */
 export class ValueLogFile {

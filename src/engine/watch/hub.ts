@@ -13,6 +13,8 @@ import { NokvError } from '../../base/errors.js';
 import type { Syncable } from '../../base/files/sync-steps.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import { RECORD_HEADER_BYTES } from '../../base/record-log/record-log.js';
+import type { Audience } from '../changes/change-history.js';
+import { behind, type Place } from '../changes/place.js';
 import {
   entryBytes,
   entryKeyLength,
@@ -23,13 +25,11 @@ import {
   entryValueStart,
   KIND_RANGE_DELETE,
 } from '../entry.js';
+import type { LoggedMemtable } from '../memtable/logged-memtable.js';
 import type { DbParts } from '../parts.js';
 import { BATCH_COUNT_BYTES } from '../wal/format.js';
-import type { LoggedMemtable } from '../write/logged-memtable.js';
 import type { WriteGroup } from '../write/write-group.js';
-import type { Audience } from './change-history.js';
 import { LogReader, type LogRecord } from './log-reader.js';
-import { behind, type Place } from './place.js';
 import { meets, RangeIndex } from './range-index.js';
 
 /** A watcher, as the hub sees it. */

@@ -8,13 +8,13 @@ import { compareBytes, equalBytes } from '../../base/bytes/bytes.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import { SEQ_MAX } from '../../base/limits.js';
 import type { Change } from '../../base/rows/change.js';
+import { ingestName } from '../changes/change-history.js';
 import { KIND_DELETE, NO_EXPIRY } from '../entry.js';
 import { userKeyOf } from '../key.js';
 import type { DbParts } from '../parts.js';
 import { RangeTombstones } from '../range-tombstones.js';
+import type { TableMeta } from '../sst/table-meta.js';
 import { TableReader } from '../sst/table-reader.js';
-import type { TableMeta } from '../table-meta.js';
-import { ingestName } from './change-history.js';
 import { rangeDeleted } from './change-of.js';
 import { meets } from './range-index.js';
 

@@ -13,13 +13,13 @@ import { CorruptionError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
 import { recordHeaderCrc } from '../../base/record-log/record-log-crc.js';
 import { LOG_HEADER_BYTES, type LogHeader, RECORD_HEADER_BYTES, tagOf } from '../../base/record-log/record-log.js';
+import { historyGone, type Place, startOf } from '../changes/place.js';
 import { ENTRY_HEADER_BYTES, entryBytes, entryFault } from '../entry.js';
 import { walName } from '../files/file-names.js';
+import type { LoggedMemtable } from '../memtable/logged-memtable.js';
 import type { DbParts } from '../parts.js';
 import { BATCH_COUNT_BYTES } from '../wal/format.js';
 import { readWalHeader } from '../wal/reader.js';
-import type { LoggedMemtable } from '../write/logged-memtable.js';
-import { historyGone, type Place, startOf } from './place.js';
 
 const WINDOW_BYTES = 256 * KIB;
 

@@ -13,9 +13,9 @@
 import { NokvError } from '../../base/errors.js';
 import { WATCH_BODY_MS, WATCH_DELIVERY_MS } from '../../base/limits.js';
 import { Poller } from '../../base/time/poll.js';
-import type { OpenWatch } from '../member-link.js';
+import type { Place } from '../changes/place.js';
+import type { OpenWatch } from '../core/member-link.js';
 import type { DbParts } from '../parts.js';
-import type { Place } from './place.js';
 
 const POLL_MS = 2;
 

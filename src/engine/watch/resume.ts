@@ -1,8 +1,8 @@
 /** Turns a resume token into a position, and verifies it against the log so that no change is skipped. */
 
+import { behind, foreignToken, historyGone, type Place, placeOf } from '../changes/place.js';
 import type { DbParts } from '../parts.js';
 import { endOf, GONE, type LogReader, memtableOf } from './log-reader.js';
-import { behind, foreignToken, historyGone, type Place, placeOf } from './place.js';
 
 /** @throws NokvError NOKV_INVALID, NOKV_HISTORY_GONE; CorruptionError, IoError */
 export function placeAfter(parts: DbParts, reader: LogReader, token: string): Place {

@@ -5,7 +5,7 @@ import { checkNames } from '../../base/arguments/option-names.js';
 import type { Key } from '../../base/arguments/types.js';
 import { typeError } from '../../base/errors.js';
 import type { WatchOptions } from '../../base/rows/change.js';
-import type { OpenWatch } from '../member-link.js';
+import type { OpenWatch } from '../core/member-link.js';
 import type { FamilyName } from '../options.js';
 import type { DbParts } from '../parts.js';
 import { rangeOf } from '../requests.js';

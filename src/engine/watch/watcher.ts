@@ -8,6 +8,10 @@
 import type { EncodedRange } from '../../base/key-range.js';
 import { KIB } from '../../base/limits.js';
 import type { Change, Watch } from '../../base/rows/change.js';
+import { Consumer } from '../changes/consumer.js';
+import type { KeptIngest } from '../changes/index-file.js';
+import { behind, historyGone, isBefore, type Place, tokenOf } from '../changes/place.js';
+import type { WatchStart } from '../core/member-link.js';
 import {
   entryBytes,
   entryKeyLength,
@@ -18,16 +22,12 @@ import {
   KIND_RANGE_DELETE,
   KIND_VALUE_POINTER,
 } from '../entry.js';
-import type { WatchStart } from '../member-link.js';
 import type { DbParts } from '../parts.js';
-import { pointerFileNumber, pointerRawLength } from '../vlog/value-pointer.js';
+import { pointerFileNumber, pointerRawLength } from '../value-pointer.js';
 import { changeOf } from './change-of.js';
-import { Consumer } from './consumer.js';
 import { type Listener, rangeAt, type WatchSource } from './hub.js';
-import type { KeptIngest } from './index-file.js';
 import { changesOfIngest } from './ingest-reader.js';
 import { endOf, GONE, logAfter, type LogBytes, LogReader, type LogRecord, memtableOf } from './log-reader.js';
-import { behind, historyGone, isBefore, type Place, tokenOf } from './place.js';
 import { holds, meets } from './range-index.js';
 import { placeAfter } from './resume.js';
 

@@ -6,7 +6,7 @@
 
 import { SLICE_BYTES, type SlicedWork } from '../../base/time/sliced-work.js';
 import { MergingCursor } from '../iterators/merging.js';
-import type { ReadState } from '../read/read-view.js';
+import type { ReadState } from '../read-state/read-view.js';
 import { openSources } from '../read/sources.js';
 
 const ENTRIES_MAX = 1_000_000;

@@ -6,6 +6,7 @@
 
 import { compareBytes } from '../../base/bytes/bytes.js';
 import type { EncodedRange } from '../../base/key-range.js';
+import { keyText } from '../concurrency/write-set.js';
 import {
   entryBytes,
   entryExpiresAt,
@@ -18,7 +19,6 @@ import {
   KIND_RANGE_DELETE,
 } from '../entry.js';
 import { type KeyBuffer, userKeyOf } from '../key.js';
-import { keyText } from '../txn/write-set.js';
 import type { WriteGroup } from './write-group.js';
 
 export interface PendingEntry {

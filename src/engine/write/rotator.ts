@@ -5,11 +5,11 @@
  */
 
 import type { SyncRun, SyncSteps } from '../../base/files/sync-steps.js';
+import { nothingWritten } from '../core/nothing-written.js';
+import type { LoggedMemtable } from '../memtable/logged-memtable.js';
 import type { ActiveValueLog } from '../vlog/active-value-log.js';
 import type { ValueLogWriter } from '../vlog/writer.js';
-import type { LoggedMemtable } from './logged-memtable.js';
 import type { ManifestRegistrations } from './manifest-registrations.js';
-import { nothingWritten } from './nothing-written.js';
 import type { RotateOptions, WriteQueueHost } from './write-queue-host.js';
 import type { WriteWaiters } from './write-waiters.js';
 

@@ -5,8 +5,8 @@
 
 import { coversEarlierWrites } from '../../base/arguments/checks.js';
 import type { WriteOptions } from '../../base/arguments/types.js';
-import type { LoneAttempt } from '../txn/modify.js';
-import type { PlainWriter } from '../txn/remote-writer.js';
+import type { LoneAttempt } from '../concurrency/modify.js';
+import type { PlainWriter } from '../core/remote-writer.js';
 
 /** Calls that will share a batch. A put or a delete without a condition joins them through `write`. */
 export interface OpenRun extends Pick<PlainWriter, 'write'> {

@@ -19,7 +19,7 @@ import type { Fs, LostFileProof, Timer } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { ENCRYPTED_CONTENT_AT } from '../../base/record-log/format-version.js';
 import { runSoon } from '../../base/time/microtask.js';
-import type { Core } from '../core.js';
+import type { Core } from '../core/core.js';
 import { CURRENT_NAME } from '../files/file-names.js';
 import { lostFileError } from '../files/lost-file.js';
 import { readCurrent } from '../manifest/current.js';

@@ -8,7 +8,7 @@ import { DEFERRED, type WriteDurability } from '../../base/arguments/checks.js';
 import { RECORD_HEADER_BYTES } from '../../base/record-log/record-log.js';
 import { entryBytes, entryKeyLength, entryKeyStart } from '../entry.js';
 import { hashEncodedKey } from '../key.js';
-import type { LoggedMemtable } from './logged-memtable.js';
+import type { LoggedMemtable } from '../memtable/logged-memtable.js';
 
 /** u32 entry count before the entries of a batch record. */
 export const BATCH_HEADER_BYTES = 4;

@@ -29,8 +29,8 @@ import { rejectedWith } from '../../base/arguments/checks.js';
 import type { Env } from '../../base/env.js';
 import { BusyError } from '../../base/errors.js';
 import { GIB, KIB, MIB } from '../../base/limits.js';
-import type { ReservedKeys } from '../txn/reservation.js';
-import { nothingWritten } from './nothing-written.js';
+import type { ReservedKeys } from '../concurrency/reservation.js';
+import { nothingWritten } from '../core/nothing-written.js';
 import type { Waiter, WriteCounters } from './write-queue-host.js';
 
 /** The maximum total size of the stalled writes. */

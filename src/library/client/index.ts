@@ -160,7 +160,7 @@ export type { ClusterWatch, ClusterWatchOptions } from './watch/cluster-watch.js
 export type { Change, DeleteChange, PutChange } from '../../base/rows/change.js';
 export type { ClusterScan, Row } from './cluster-scan.js';
 export type { Election, GuardedTransactionOptions, Leader, Leadership, Lock, LockOptions } from '../locks/types.js';
-export type { ModifyOptions, TxnModifyOptions } from '../../engine/txn/modify.js';
+export type { ModifyOptions, TxnModifyOptions } from '../../engine/concurrency/modify.js';
 export type { ClientTls } from '../../base/env.js';
 export type { Member, NodeStatus, RegionStatus, StoreAddress } from '../../cluster/rpc/messages/status.js';
 export type {

@@ -2,10 +2,10 @@
 
 import { checkNames } from '../../base/arguments/option-names.js';
 import type { Env } from '../../base/env.js';
-import type { Snapshot } from '../../engine/read/snapshot.js';
+import type { Snapshot } from '../../engine/read-state/snapshot.js';
 import type { GetOptions, ReadOptions } from '../../engine/requests.js';
 import type { DbHandle } from '../../engine/shared/messages.js';
-import { type AttachOptions, attachWith, type Reader as EngineReader } from '../../engine/shared/reader.js';
+import { type AttachOptions, attachWith, type Reader as EngineReader } from '../../engine/threads/reader.js';
 import { callFormat, collectionFormat, ENCODING_NAMES, plainOptions, ROOT_ROWS } from '../encoding/call-options.js';
 import type { Given } from '../encoding/encoding.js';
 import type { EncodingOptions, RowFormat } from '../encoding/row-format.js';

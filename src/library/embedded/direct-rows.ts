@@ -13,13 +13,13 @@ import { ClosedError } from '../../base/errors.js';
 import { SEQ_MAX } from '../../base/limits.js';
 import { KIND_VALUE_POINTER, NO_EXPIRY } from '../../engine/entry.js';
 import type { EntryCursor } from '../../engine/iterators/entry-cursor.js';
+import type { LookupResult } from '../../engine/iterators/lookup-result.js';
 import { decodeUserKey, FAMILY_DEFAULT } from '../../engine/key.js';
 import type { DbParts } from '../../engine/parts.js';
+import type { ReadState } from '../../engine/read-state/read-view.js';
+import type { Snapshot } from '../../engine/read-state/snapshot.js';
 import { openFlat, openVisible, rowQueryOf } from '../../engine/read/open-visible.js';
 import { limitsOf } from '../../engine/read/read-limits.js';
-import type { ReadState } from '../../engine/read/read-view.js';
-import type { Snapshot } from '../../engine/read/snapshot.js';
-import type { LookupResult } from '../../engine/sst/lookup-result.js';
 import type { DirectReads, JoinedEntry } from '../indexes/host.js';
 import type { PagePlan } from '../queries/page-plan.js';
 

@@ -15,7 +15,7 @@ import type {
 import type { Env } from '../../base/env.js';
 import { forwardMethods } from '../../base/forward-methods.js';
 import type { Watch, WatchOptions } from '../../base/rows/change.js';
-import type { Core } from '../../engine/core.js';
+import type { Core } from '../../engine/core/core.js';
 import { Db as EngineDb } from '../../engine/db.js';
 import type { FamilyName, Options } from '../../engine/options.js';
 import type { Scan } from '../../engine/read/scan.js';

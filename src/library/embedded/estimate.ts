@@ -4,7 +4,7 @@ import { familyOf } from '../../base/arguments/families.js';
 import { NAMES } from '../../base/arguments/option-names.js';
 import { ClosedError } from '../../base/errors.js';
 import type { Db as EngineDb } from '../../engine/db.js';
-import { estimateRange, type RangeEstimate } from '../../engine/read/range-estimate.js';
+import { estimateRange, type RangeEstimate } from '../../engine/estimate/range-estimate.js';
 import { rangeOf } from '../../engine/requests.js';
 
 /** Approximates the size of a range of stored keys without reading rows. @throws TypeError, RangeError, ClosedError */

@@ -10,7 +10,7 @@ import { ClosedError } from '../../base/errors.js';
 import { runAll } from '../../base/run-all.js';
 import { passLostFile } from '../../engine/files/lost-file.js';
 import type { DbParts } from '../../engine/parts.js';
-import type { Hold } from '../../engine/read/read-view.js';
+import type { Hold } from '../../engine/read-state/read-view.js';
 import type { Transaction } from '../../engine/txn/transaction.js';
 import { OpenWatches } from '../../engine/watch/open-watches.js';
 import { watch } from '../../engine/watch/watch.js';

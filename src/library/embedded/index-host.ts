@@ -3,8 +3,8 @@
 import type { Db as EngineDb } from '../../engine/db.js';
 import type { EntryCursor } from '../../engine/iterators/entry-cursor.js';
 import { userKeyOf } from '../../engine/key.js';
+import type { Snapshot } from '../../engine/read-state/snapshot.js';
 import type { Scan } from '../../engine/read/scan.js';
-import type { Snapshot } from '../../engine/read/snapshot.js';
 import type { Transaction } from '../../engine/txn/transaction.js';
 import { BYTE_ROWS } from '../encoding/call-options.js';
 import type { RowFormat } from '../encoding/row-format.js';

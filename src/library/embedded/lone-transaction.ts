@@ -21,15 +21,15 @@ import { forwardMethods } from '../../base/forward-methods.js';
 import { KIB, SEQ_MAX } from '../../base/limits.js';
 import type { TransactionLayer } from '../../base/rows/transaction-layer.js';
 import type { BatchOperation } from '../../engine/batch.js';
+import type { Reservation } from '../../engine/concurrency/reservation.js';
+import type { Ticket } from '../../engine/concurrency/wait-lines.js';
 import { KIND_DELETE, KIND_PUT, NO_EXPIRY } from '../../engine/entry.js';
 import { FAMILY_DEFAULT } from '../../engine/key.js';
 import type { DbParts } from '../../engine/parts.js';
-import type { ReadState } from '../../engine/read/read-view.js';
+import type { ReadState } from '../../engine/read-state/read-view.js';
 import type { Oracle } from '../../engine/txn/oracle.js';
-import type { Reservation } from '../../engine/txn/reservation.js';
 import type { StandIn } from '../../engine/txn/run.js';
 import type { CommitOptions, Transaction, TxnPutOptions } from '../../engine/txn/transaction.js';
-import type { Ticket } from '../../engine/txn/wait-lines.js';
 import type { WriteQueue } from '../../engine/write/write-queue.js';
 import { ByteTransaction, DbTransactionView, type Place } from './transaction.js';
 

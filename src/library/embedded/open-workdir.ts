@@ -9,7 +9,7 @@ import { hasHadMembers, isUnsharable, mustHaveNoMembers } from '../../base/files
 import { type Db, openDb } from '../../engine/db.js';
 import { CURRENT_NAME } from '../../engine/files/file-names.js';
 import { settledPath } from '../../engine/files/settled-path.js';
-import { foreignNameIn, lostCurrent } from '../../engine/inspect/workdir-files.js';
+import { foreignNameIn, lostCurrent } from '../../engine/files/workdir-files.js';
 import type { OpenOptions } from '../../engine/options.js';
 import { createNodeEnv } from '../../env/node-env.js';
 

@@ -5,8 +5,8 @@
 
 import type { WriteOptions } from '../../base/arguments/types.js';
 import type { Change, Watch, WatchOptions } from '../../base/rows/change.js';
-import type { RangeEstimate } from '../../engine/read/range-estimate.js';
-import type { Snapshot } from '../../engine/read/snapshot.js';
+import type { RangeEstimate } from '../../engine/estimate/range-estimate.js';
+import type { Snapshot } from '../../engine/read-state/snapshot.js';
 import type { GetOptions, ReadOptions } from '../../engine/requests.js';
 import type { BeginOptions } from '../../engine/txn/oracle.js';
 import type { TransactionOptions, UpdateOptions } from '../../engine/txn/run.js';

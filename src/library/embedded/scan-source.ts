@@ -7,7 +7,7 @@
  * resumed with a budget of its own, one turn of the event loop would last a thousand times as long.
  */
 
-import { SCAN_PAUSED } from '../../engine/async/async-steps.js';
+import { SCAN_PAUSED } from '../../engine/read/async-steps.js';
 import type { Scan } from '../../engine/read/scan.js';
 import type { PagePlan } from '../queries/page-plan.js';
 import { CHUNK_ROWS_MAX, type ListedRow, PENDING, type RowSource, type SKIPPED } from '../queries/row-source.js';

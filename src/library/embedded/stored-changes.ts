@@ -7,16 +7,16 @@
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import type { EncodedRange } from '../../base/key-range.js';
+import { placeOf, tokenOf } from '../../engine/changes/place.js';
 import { syncLogsOf } from '../../engine/copy/sync-logs.js';
+import type { OpenWatch } from '../../engine/core/member-link.js';
 import { Db } from '../../engine/db.js';
+import { unlockWorkdir } from '../../engine/encryption/unlock-workdir.js';
 import { walName } from '../../engine/files/file-names.js';
-import { openReadOnlyCore } from '../../engine/inspect/read-only-core.js';
-import type { OpenWatch } from '../../engine/member-link.js';
 import { resolveOptions } from '../../engine/options.js';
-import { unlockWorkdir } from '../../engine/unlock-workdir.js';
+import { openReadOnlyCore } from '../../engine/recovery/read-only-core.js';
 import { visibleEnd } from '../../engine/watch/hub.js';
 import { endOf, LogReader } from '../../engine/watch/log-reader.js';
-import { placeOf, tokenOf } from '../../engine/watch/place.js';
 import { Watcher } from '../../engine/watch/watcher.js';
 
 /** The end of a database at a time when it had no writer. */

@@ -11,8 +11,8 @@ import { isLayered } from '../../base/rows/transaction-layer.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import { mustBeMeant } from '../../engine/key-range.js';
 import type { DbParts } from '../../engine/parts.js';
+import type { Snapshot } from '../../engine/read-state/snapshot.js';
 import type { Scan } from '../../engine/read/scan.js';
-import type { Snapshot } from '../../engine/read/snapshot.js';
 import { visitRows } from '../../engine/read/visit-rows.js';
 import { checkOperations } from '../../engine/requests.js';
 import {

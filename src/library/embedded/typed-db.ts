@@ -4,11 +4,11 @@
  */
 
 import { forwardMethods } from '../../base/forward-methods.js';
+import type { RecoveryReport } from '../../engine/core/recovery-report.js';
 import type { BuiltTable } from '../../engine/external/built-table.js';
 import type { ExportTablesOptions } from '../../engine/external/export-tables.js';
 import type { Ingester } from '../../engine/external/ingest.js';
 import type { Options } from '../../engine/options.js';
-import type { RecoveryReport } from '../../engine/recovery/recovery-report.js';
 import type { DbHandle } from '../../engine/shared/messages.js';
 import { hasBounds, storedRange } from '../encoding/call-options.js';
 import type { RowFormat } from '../encoding/row-format.js';

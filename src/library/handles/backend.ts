@@ -4,7 +4,7 @@ import type { StrayWrites } from '../../base/arguments/stray-writes.js';
 import type { BatchInput, Key, RowEntry, Value } from '../../base/arguments/types.js';
 import type { Awaitable } from '../../base/awaitable.js';
 import type { Watch } from '../../base/rows/change.js';
-import type { RunningModifies } from '../../engine/txn/modify-in-transaction.js';
+import type { RunningModifies } from '../../engine/concurrency/modify-in-transaction.js';
 import type { RowFormat } from '../encoding/row-format.js';
 import type { PagePlan } from '../queries/page-plan.js';
 import type { RowSource } from '../queries/row-source.js';

@@ -11,8 +11,8 @@ import { guardWrites } from '../../base/arguments/stray-writes.js';
 import type { BatchInput, Key, WriteOptions } from '../../base/arguments/types.js';
 import { type AtomicOperator, isAtomicOperator } from '../../base/rows/row-update.js';
 import { definedPlaceIn, isDefinedPlace } from '../../base/rows/transaction-layer.js';
+import { type LoneAttempt, modifyRow } from '../../engine/concurrency/modify.js';
 import { mustBeMeant } from '../../engine/key-range.js';
-import { type LoneAttempt, modifyRow } from '../../engine/txn/modify.js';
 import {
   callFormat,
   type CallOptions,

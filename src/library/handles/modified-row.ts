@@ -1,10 +1,10 @@
-/** Connects `modify` (engine/txn/modify.ts) to a row of a database or of a plain collection. */
+/** Connects `modify` (engine/concurrency/modify.ts) to a row of a database or of a plain collection. */
 
 import { valueBytes } from '../../base/arguments/checks.js';
 import type { StrayWrites } from '../../base/arguments/stray-writes.js';
 import type { Key } from '../../base/arguments/types.js';
 import { isBytes } from '../../base/realms.js';
-import type { ModifiedRow } from '../../engine/txn/modify.js';
+import type { ModifiedRow } from '../../engine/concurrency/modify.js';
 import { noteFormat } from '../encoding/conflict-key.js';
 import type { RowFormat } from '../encoding/row-format.js';
 import type { ByteTransaction } from './backend.js';

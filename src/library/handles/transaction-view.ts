@@ -1,7 +1,7 @@
 /** The view of a transaction on one key space, for the embedded database and the cluster client. */
 
+import { modifyInTransaction } from '../../engine/concurrency/modify-in-transaction.js';
 import { mustBeMeant } from '../../engine/key-range.js';
-import { modifyInTransaction } from '../../engine/txn/modify-in-transaction.js';
 import { callFormat, type CallOptions, plainOptions, storedRange } from '../encoding/call-options.js';
 import { noteFormat } from '../encoding/conflict-key.js';
 import type { RunningCheck } from '../encoding/encoding-record.js';

@@ -8,7 +8,7 @@ import type { Durability, RowEntry, WriteOptions } from '../../base/arguments/ty
 import type { Awaitable } from '../../base/awaitable.js';
 import type { Env } from '../../base/env.js';
 import type { TransactionLayer } from '../../base/rows/transaction-layer.js';
-import type { RunningModifies } from '../../engine/txn/modify-in-transaction.js';
+import type { RunningModifies } from '../../engine/concurrency/modify-in-transaction.js';
 import type { Bounds, RowFormat } from '../encoding/row-format.js';
 import type { LiveHost } from '../queries/feeds.js';
 import type { ListedView } from '../queries/key-lists.js';
@@ -115,7 +115,7 @@ export interface ByteTransaction extends ByteReads {
   modifies: RunningModifies | undefined;
   /** Returns a token for the last buffered write of a key, or undefined if there is none. */
   ownWrite(key: Uint8Array): unknown;
-  /** All attempts of a managed transaction share this object (engine/txn/wait-lines.ts). */
+  /** All attempts of a managed transaction share this object (engine/concurrency/wait-lines.ts). */
   readonly ticket: { awaitedQueues: Set<object> | undefined; leave(): void } | undefined;
   /**
    * Admits a write to a defined collection, and makes the commit validate all later reads. The result stays usable

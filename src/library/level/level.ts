@@ -17,7 +17,7 @@ import type { PutOptions } from '../../base/arguments/types.js';
 import type { Env } from '../../base/env.js';
 import { typeError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
-import type { Snapshot } from '../../engine/read/snapshot.js';
+import type { Snapshot } from '../../engine/read-state/snapshot.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import type { Db } from '../embedded/open.js';
 import { mayBeShared } from '../handles/root/root-writes.js';

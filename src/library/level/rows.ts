@@ -6,9 +6,9 @@
 
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { KIB, MIB } from '../../base/limits.js';
+import type { Snapshot } from '../../engine/read-state/snapshot.js';
 import type { Row } from '../../engine/read/row.js';
 import type { Scan } from '../../engine/read/scan.js';
-import type { Snapshot } from '../../engine/read/snapshot.js';
 import type { Db } from '../embedded/open.js';
 import type { Awaitable, DatabaseRow } from '../types/database.js';
 import { LevelError, levelError, rethrow } from './errors.js';

@@ -10,7 +10,7 @@ import { checkNames } from '../../base/arguments/option-names.js';
 import { guardWrites } from '../../base/arguments/stray-writes.js';
 import type { Timer } from '../../base/env.js';
 import { ConflictError, NokvError } from '../../base/errors.js';
-import { checkBody } from '../../engine/txn/attempts.js';
+import { checkBody } from '../../engine/concurrency/attempts.js';
 import type { Grant } from './contender.js';
 import type { LockReads } from './host.js';
 import { CLOSING } from './local-events.js';

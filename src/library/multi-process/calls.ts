@@ -16,8 +16,8 @@ import {
 } from '../../base/bytes/schema.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import type { Change, DeleteChange, DeleteRangeChange, PutChange } from '../../base/rows/change.js';
+import type { CollectOptions, SegmentReport } from '../../engine/compaction/gc-picker.js';
 import type { Stats } from '../../engine/stats.js';
-import type { CollectOptions, SegmentReport } from '../../engine/vlog/gc-picker.js';
 import { LOG_READ, LOG_REPLY, LOG_START } from './log-calls.js';
 import { readRange } from './operations.js';
 import { json, WATCHES_MAX } from './protocol.js';

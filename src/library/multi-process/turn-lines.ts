@@ -4,8 +4,8 @@
  */
 
 import type { EncodedRange } from '../../base/key-range.js';
-import { CONTENDED_KEYS_MAX } from '../../engine/txn/wait-lines.js';
-import { keyText } from '../../engine/txn/write-set.js';
+import { CONTENDED_KEYS_MAX } from '../../engine/concurrency/wait-lines.js';
+import { keyText } from '../../engine/concurrency/write-set.js';
 
 /** The line of the turns that cover all keys. No encoded key is empty. */
 const LINE_OF_ALL = '';

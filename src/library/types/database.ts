@@ -7,9 +7,9 @@
 
 import type { AtomicInput, DeleteOptions, PutOptions, WriteOptions } from '../../base/arguments/types.js';
 import type { Change, Watch, WatchOptions } from '../../base/rows/change.js';
+import type { ModifyOptions } from '../../engine/concurrency/modify.js';
 import type { FamilyName } from '../../engine/options.js';
 import type { ScanOptions } from '../../engine/requests.js';
-import type { ModifyOptions } from '../../engine/txn/modify.js';
 import type { Decoded, Encoding, EncodingName, EncodingOf, Given } from '../encoding/encoding.js';
 import type {
   As,

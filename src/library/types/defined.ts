@@ -5,8 +5,8 @@
 
 import type { PutOptions, RowEntry, WriteConditions, WriteOptions } from '../../base/arguments/types.js';
 import type { Change, Watch, WatchOptions } from '../../base/rows/change.js';
+import type { ModifyOptions, TxnModifyOptions } from '../../engine/concurrency/modify.js';
 import type { ScanOptions } from '../../engine/requests.js';
-import type { ModifyOptions, TxnModifyOptions } from '../../engine/txn/modify.js';
 import type { EncodingName, Given } from '../encoding/encoding.js';
 import type { Place, PrefixOf, Range, WithValue } from '../encoding/types.js';
 import type {

@@ -9,7 +9,7 @@
  */
 
 import type { AtomicOptions, RowEntry, TxnAtomicOptions } from '../../base/arguments/types.js';
-import type { TxnModifyOptions } from '../../engine/txn/modify.js';
+import type { TxnModifyOptions } from '../../engine/concurrency/modify.js';
 import type { Given } from '../encoding/encoding.js';
 import type { As, Asked, CallEncodings, Range, SomeEncodings, WithKeys, WithValue } from '../encoding/types.js';
 import type { Filter, Filtered, FindOptions, FoundPage } from '../queries/types.js';

@@ -6,8 +6,8 @@ import { type Catalog, EMPTY_CATALOG } from '../../base/auth/catalog.js';
 import { NokvError } from '../../base/errors.js';
 import { SerialQueue } from '../../base/serial-queue.js';
 import { systemPut } from '../../cluster/raftstore/system-rows.js';
+import { FORMAT_REDIS_7_4 } from '../../engine/core/format-gate.js';
 import type { Db } from '../../engine/db.js';
-import { FORMAT_REDIS_7_4 } from '../../engine/write/format-gate.js';
 import type { UserEdit, UserStore } from '../../redis/acl/user-store.js';
 
 export class WorkdirUsers implements UserStore {

@@ -1,6 +1,6 @@
 /** Runs a transaction on a database or a cluster, retries it after conflicts, and counts the retries. */
 
-import { RETRIES_MAX } from '../../engine/txn/attempts.js';
+import { RETRIES_MAX } from '../../engine/concurrency/attempts.js';
 
 /** Counters that each finished transaction adds to. */
 export interface AttemptCounts {

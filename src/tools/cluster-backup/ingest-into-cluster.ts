@@ -19,8 +19,8 @@ import {
   INGEST_ROW_BYTES_MAX,
   INGEST_ROWS_MAX,
 } from '../../cluster/rpc/messages/ingest.js';
-import { MemoryFile } from '../../engine/external/memory-file.js';
 import { PlainTable, PlainTableBuilder } from '../../engine/external/plain-table.js';
+import { MemoryFile } from '../../engine/files/memory-file.js';
 import { newIdentity } from '../../engine/files/unique-identity.js';
 import type { EntryCursor } from '../../engine/iterators/entry-cursor.js';
 import { encodeKey, userKeyOf } from '../../engine/key.js';

@@ -15,9 +15,9 @@ import { unlessAborted } from '../../base/time/aborted.js';
 import { Poller } from '../../base/time/poll.js';
 import type { Call, Result } from '../../cluster/rpc/messages/calls.js';
 import type { TableContent } from '../../engine/copy/table-in-memory.js';
-import { REDIS_EMPTY_KEY } from '../../engine/digest/empty-key.js';
 import { keyAfter } from '../../engine/key-range.js';
 import { DATA_FAMILIES, FAMILY_LOCK, FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
+import { REDIS_EMPTY_KEY } from '../../engine/read/empty-key.js';
 import { type ClusterCalls, resultOf } from '../../library/client/cluster-calls.js';
 import { type HistoryHold, isHistoryGone } from '../../library/client/history-hold.js';
 

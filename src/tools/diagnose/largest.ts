@@ -7,12 +7,12 @@
  * groups.
  */
 
-import { SCAN_PAUSED } from '../../engine/async/async-steps.js';
 import type { Db } from '../../engine/db.js';
 import type { EntryCursor } from '../../engine/iterators/entry-cursor.js';
+import { ValueMemory } from '../../engine/iterators/value-memory.js';
+import { SCAN_PAUSED } from '../../engine/read/async-steps.js';
 import { type RowMaker, userKey } from '../../engine/read/row.js';
 import type { Scan } from '../../engine/read/scan.js';
-import { ValueMemory } from '../../engine/read/value-memory.js';
 import type { RowRange } from '../../engine/requests.js';
 import { rowBytesOf } from '../../engine/sst/size-samples.js';
 

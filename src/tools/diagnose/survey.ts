@@ -4,7 +4,7 @@
 
 import type { AlarmText } from '../../cluster/rpc/messages/alarm-text.js';
 import type { ControlPlaneMember } from '../../cluster/rpc/messages/pd.js';
-import type { Finding } from '../../engine/inspect/findings.js';
+import type { Finding } from '../../engine/corruption/findings.js';
 
 export interface DiskSurvey {
   /** Null if the operating system does not report free space. */

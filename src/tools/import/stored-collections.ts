@@ -4,7 +4,7 @@
  */
 
 import type { WriteOptions } from '../../base/arguments/types.js';
-import { REDIS_EMPTY_KEY } from '../../engine/digest/empty-key.js';
+import { REDIS_EMPTY_KEY } from '../../engine/read/empty-key.js';
 import { collectionIdOf, derivedCollectionId, elementSpan } from '../../redis/keyspace/element-keys.js';
 import { idOfRow, ownerKey } from '../../redis/keyspace/ownership.js';
 import { hasRow, scanRows, storedWrite } from '../row-store/export-rows.js';

@@ -5,10 +5,10 @@
 
 import { nameOfFamily } from '../../base/arguments/families.js';
 import type { Db } from '../../engine/db.js';
-import { digestEmptyKey } from '../../engine/digest/empty-key.js';
 import { EMPTY_TOTALS, type FamilyTotals, publicFamilyOf } from '../../engine/digest/family-totals.js';
 import { sumOf } from '../../engine/digest/row-digest.js';
 import { DATA_FAMILIES } from '../../engine/key.js';
+import { digestEmptyKey } from '../../engine/read/empty-key.js';
 
 /**
  * Digests the rows that are live at the wall-clock time `atMs`. The database must not change meanwhile, so open it

@@ -9,7 +9,10 @@ import { SLICE_BYTES, type SlicedWork } from '../../base/time/sliced-work.js';
 import { timestampOf } from '../../base/time/timestamp.js';
 import { corruptionHint } from '../../cluster/raftstore/repair/corruption-hint.js';
 import { WRITE_BYTES_MAX } from '../../cluster/rpc/messages/kv.js';
+import type { Finding } from '../../engine/corruption/findings.js';
+import { ALL_ENTRIES, soundEntries } from '../../engine/corruption/sound-entries.js';
 import { entryVersion, KIND_VALUE_POINTER } from '../../engine/entry.js';
+import { freeBytes } from '../../engine/files/free-bytes.js';
 import {
   hasMode,
   hasRaftLog,
@@ -19,17 +22,14 @@ import {
   readMode,
   STANDALONE,
 } from '../../engine/files/mode-file.js';
-import type { Finding } from '../../engine/inspect/findings.js';
 import { type Inspection, openInspection } from '../../engine/inspect/open-inspection.js';
 import { readSystemRow } from '../../engine/inspect/salvage.js';
-import { ALL_ENTRIES, soundEntries } from '../../engine/inspect/sound-entries.js';
 import type { RawEntry } from '../../engine/inspect/stored-entry.js';
 import { entryOfWal } from '../../engine/inspect/wal-inspection.js';
 import { shownKey } from '../../engine/shown-key.js';
-import { rawValueLogBytes, type TableMeta } from '../../engine/table-meta.js';
+import { rawValueLogBytes, type TableMeta } from '../../engine/sst/table-meta.js';
+import { pointerRawLength } from '../../engine/value-pointer.js';
 import { VALUE_RECORD_HEADER_BYTES } from '../../engine/vlog/format.js';
-import { pointerRawLength } from '../../engine/vlog/value-pointer.js';
-import { freeBytes } from '../../engine/write/free-bytes.js';
 import { storedBytes } from '../../engine/write/reserve.js';
 
 export interface Plan {

@@ -40,8 +40,8 @@ import {
 } from '../../engine/files/mode-file.js';
 import { FAMILY_SYSTEM, locksOf } from '../../engine/key.js';
 import { type ClusterDb, continueAbove, openClusterDb } from '../../engine/region/cluster-db.js';
-import { LOST_RANGES_KEY } from '../../engine/region/lost-ranges-row.js';
-import { decideLocks } from '../../engine/region/stored-locks.js';
+import { LOST_RANGES_KEY } from '../../engine/store-rows/lost-ranges-row.js';
+import { decideLocks } from '../../engine/store-rows/stored-locks.js';
 import { passFullDisk } from '../../engine/write/disk-room.js';
 import { writeProgress } from './progress-file.js';
 

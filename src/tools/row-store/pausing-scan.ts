@@ -3,12 +3,12 @@
  * there, and a command must receive its signals while it skips them.
  */
 
-import { SCAN_PAUSED } from '../../engine/async/async-steps.js';
 import type { Db } from '../../engine/db.js';
 import type { EntryCursor } from '../../engine/iterators/entry-cursor.js';
+import { ValueMemory } from '../../engine/iterators/value-memory.js';
+import { SCAN_PAUSED } from '../../engine/read/async-steps.js';
 import { type RowMaker, type StoredRow, userKey, type ValueCopier } from '../../engine/read/row.js';
 import type { Scan } from '../../engine/read/scan.js';
-import { ValueMemory } from '../../engine/read/value-memory.js';
 import type { RowRange } from '../../engine/requests.js';
 import { PAGE_BYTES, PAGE_ROWS } from './db-rows.js';
 

@@ -4,7 +4,7 @@
  */
 
 import { REPLICATED_SYSTEM_FAMILY } from '../../base/arguments/families.js';
-import { asRedisRow, coversEmptyKey, REDIS_EMPTY_KEY } from '../../engine/digest/empty-key.js';
+import { asRedisRow, coversEmptyKey, REDIS_EMPTY_KEY } from '../../engine/read/empty-key.js';
 import type { StoredRow } from '../../engine/read/row.js';
 import type { RowRange } from '../../engine/requests.js';
 import type { RowSnapshot } from './row-store.js';

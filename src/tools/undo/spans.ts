@@ -1,9 +1,9 @@
 /** Maps the keys that an undo selects to ranges of rows. */
 
 import { intersectRanges, isEmptyRange, type RowRange } from '../../base/key-range.js';
-import { REDIS_EMPTY_KEY } from '../../engine/digest/empty-key.js';
 import { keyRangeOf } from '../../engine/key-range.js';
 import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
+import { REDIS_EMPTY_KEY } from '../../engine/read/empty-key.js';
 import { KEY_ROWS, rowKeyOf, spansOf } from '../../redis/keyspace/row-keys.js';
 
 /**

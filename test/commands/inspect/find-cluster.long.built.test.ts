@@ -7,7 +7,7 @@ import { timestampOf } from '../../../src/base/time/timestamp.js';
 import { KIND_PUT } from '../../../src/engine/entry.js';
 import { FAMILY_DEFAULT, locksOf, commitRecordsOf } from '../../../src/engine/key.js';
 import { openClusterDb } from '../../../src/engine/region/cluster-db.js';
-import { encodeLock, encodeCommitRecord } from '../../../src/engine/region/transaction-rows.js';
+import { encodeLock, encodeCommitRecord } from '../../../src/engine/store-rows/transaction-rows.js';
 import { createNodeEnv } from '../../../src/env/node-env.js';
 import { suiteDirectory } from '../../env/temp-directory.js';
 import { nokv, spawnOnce } from '../support/in-thread.js';

@@ -5,7 +5,7 @@
 
 import { describe, expect, vi } from 'vitest';
 import { BATCH_BYTES_MAX, MIB } from '../../../src/base/limits.js';
-import { WriteSet } from '../../../src/engine/txn/write-set.js';
+import { WriteSet } from '../../../src/engine/concurrency/write-set.js';
 import { inDoubt, refusal } from '../../library/client/support/intercept.js';
 import { rejectionOf } from '../../support/outcomes.js';
 import {

@@ -1,9 +1,9 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { type Db, openDb } from '../../../src/engine/db.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
-import { attachWith } from '../../../src/engine/shared/reader.js';
+import { attachWith } from '../../../src/engine/threads/reader.js';
 import { createDbEnv, rowsOf, TINY, WORKDIR } from '../db-fixture.js';
-import { ThreadHub, WRITER } from '../shared/thread-hub.js';
+import { ThreadHub, WRITER } from '../threads/thread-hub.js';
 
 const RUNS = 5;
 /** Each scan makes RUNS - 1 seeks too many. The job costs a little more than 1,024 of them. */

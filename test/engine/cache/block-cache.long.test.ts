@@ -3,8 +3,8 @@ import { MIB } from '../../../src/base/limits.js';
 import { Prng } from '../../../src/base/prng.js';
 import { BlockCache } from '../../../src/engine/cache/block-cache.js';
 import { BlockOwner } from '../../../src/engine/cache/block-owner.js';
+import { LookupResult } from '../../../src/engine/iterators/lookup-result.js';
 import { FAMILY_DEFAULT, KeyBuffer } from '../../../src/engine/key.js';
-import { LookupResult } from '../../../src/engine/sst/lookup-result.js';
 import { repetitions } from '../../support/depth.js';
 
 function owner(cache: BlockCache, blocks: number, levelClass = 1, isDense = false): BlockOwner {

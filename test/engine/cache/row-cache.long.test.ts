@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { type ChunkLender, RowCache, rowIndexBytes } from '../../../src/engine/cache/row-cache.js';
 import { WAYS } from '../../../src/engine/cache/row-index.js';
+import { LookupResult } from '../../../src/engine/iterators/lookup-result.js';
 import { FAMILY_DEFAULT, KeyBuffer } from '../../../src/engine/key.js';
-import { LookupResult } from '../../../src/engine/sst/lookup-result.js';
 import { seeds } from '../../support/depth.js';
 
 const CHUNK_BYTES = 64 * 1024;

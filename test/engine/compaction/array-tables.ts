@@ -3,13 +3,13 @@
 import { assert } from '../../../src/base/assert.js';
 import { compareArrays } from '../../../src/base/bytes/bytes.js';
 import type { FsFile } from '../../../src/base/env.js';
-import { ForecastBuilder } from '../../../src/engine/background/garbage-forecast.js';
 import type { TableAccess, TableSink, TableSource } from '../../../src/engine/compaction/table-access.js';
 import { KIND_DELETE } from '../../../src/engine/entry.js';
 import type { EntryCursor } from '../../../src/engine/iterators/entry-cursor.js';
 import { keySuccessor } from '../../../src/engine/key.js';
 import type { RangeTombstone } from '../../../src/engine/range-tombstones.js';
-import type { TableMeta } from '../../../src/engine/table-meta.js';
+import { ForecastBuilder } from '../../../src/engine/sst/garbage-forecast.js';
+import type { TableMeta } from '../../../src/engine/sst/table-meta.js';
 import { ArrayCursor } from '../iterators/array-cursor.js';
 import { compareEntries, type ModelEntry, viewlessKey } from '../model-entry.js';
 import { tableMeta } from '../table-metas.js';

@@ -8,13 +8,13 @@ import { compareArrays } from '../../../src/base/bytes/bytes.js';
 import type { EncodedRange } from '../../../src/base/key-range.js';
 import { SEQ_MAX } from '../../../src/base/limits.js';
 import { Prng } from '../../../src/base/prng.js';
-import { dueOf, HALF, QUARTER } from '../../../src/engine/background/garbage-forecast.js';
 import type { Retention } from '../../../src/engine/compaction/drop-rules.js';
 import type { CompactionJob } from '../../../src/engine/compaction/job-spec.js';
 import { runCompaction } from '../../../src/engine/compaction/job.js';
 import { joinRanges } from '../../../src/engine/encoded-ranges.js';
 import { KIND_DELETE } from '../../../src/engine/entry.js';
 import { type RangeTombstone, RangeTombstones } from '../../../src/engine/range-tombstones.js';
+import { dueOf, HALF, QUARTER } from '../../../src/engine/sst/garbage-forecast.js';
 import { repetitions } from '../../support/depth.js';
 import {
   compareEntries,

@@ -27,7 +27,7 @@ import {
   type PickOptions,
 } from '../../../src/engine/compaction/picker.js';
 import { tablesOf, treeShape, type Tree } from '../../../src/engine/compaction/score.js';
-import type { TableMeta } from '../../../src/engine/table-meta.js';
+import type { TableMeta } from '../../../src/engine/sst/table-meta.js';
 import { type DataCase, runDataDriven } from '../../support/datadriven.js';
 import { utf8 } from '../../support/utf8.js';
 import { tableMeta } from '../table-metas.js';

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { MIB } from '../../../src/base/limits.js';
 import { ALL, smallNeighbours, WORTH_IT } from '../../../src/engine/compaction/small-tables.js';
-import type { TableMeta } from '../../../src/engine/table-meta.js';
+import type { TableMeta } from '../../../src/engine/sst/table-meta.js';
 
 function groupsOf(bytes: number, fields: Partial<TableMeta>, rule = WORTH_IT): number {
   const table = { bytes, rawBytes: bytes, entries: 1, rangeTombstones: 0, ...fields } as TableMeta;

@@ -19,7 +19,7 @@ import {
   type PickOptions,
 } from '../../../src/engine/compaction/picker.js';
 import type { RangeTombstone } from '../../../src/engine/range-tombstones.js';
-import type { TableMeta } from '../../../src/engine/table-meta.js';
+import type { TableMeta } from '../../../src/engine/sst/table-meta.js';
 import { repetitions } from '../../support/depth.js';
 import { compareEntries, forSeeds, type ModelEntry, randomHistory, show, visibleEntries } from '../model-entry.js';
 import { ARRAY_ENTRY_BYTES, arrayTable, type ArrayTable, ArrayTables } from './array-tables.js';

@@ -4,7 +4,7 @@ import { copyFileSync, existsSync, readdirSync, readFileSync, rmSync, statSync, 
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import type { SpaceReport } from '../../../src/engine/inspect/space-report.js';
-import { sumOfBytes } from '../../../src/engine/table-meta.js';
+import { sumOfBytes } from '../../../src/engine/sst/table-meta.js';
 import { open } from '../../../src/index.js';
 import { KeyvNokv } from '../../../src/library/keyv/index.js';
 import { Level } from '../../../src/library/level/index.js';

@@ -3,12 +3,12 @@
 import { describe, expect, it } from 'vitest';
 import { BlockCache } from '../../../src/engine/cache/block-cache.js';
 import { KIND_PUT, KIND_VALUE_POINTER } from '../../../src/engine/entry.js';
+import { LookupResult } from '../../../src/engine/iterators/lookup-result.js';
 import { encodeKey, FAMILY_DEFAULT, KeyBuffer } from '../../../src/engine/key.js';
 import { type ExternalFacts, FactCounter } from '../../../src/engine/sst/external-facts.js';
-import { LookupResult } from '../../../src/engine/sst/lookup-result.js';
 import { TableBuilder } from '../../../src/engine/sst/table-builder.js';
+import type { TableMeta } from '../../../src/engine/sst/table-meta.js';
 import { TableReader } from '../../../src/engine/sst/table-reader.js';
-import type { TableMeta } from '../../../src/engine/table-meta.js';
 import type { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
 import { createSimEnv } from '../../../src/tools/sim/env/sim-env.js';
 

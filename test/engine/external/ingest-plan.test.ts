@@ -6,7 +6,7 @@ import { levelFor, planIngest } from '../../../src/engine/external/ingest-plan.j
 import { encodeKey, FAMILY_DEFAULT, keySuccessor } from '../../../src/engine/key.js';
 import { EMPTY_VERSION, type Version } from '../../../src/engine/manifest/version.js';
 import type { ExternalFacts } from '../../../src/engine/sst/external-facts.js';
-import type { TableMeta } from '../../../src/engine/table-meta.js';
+import type { TableMeta } from '../../../src/engine/sst/table-meta.js';
 
 const range = (from: string, to: string): { lower: Uint8Array; upper: Uint8Array } => ({
   lower: encodeKey(FAMILY_DEFAULT, from),

@@ -10,7 +10,7 @@ import { type Db, openDb } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { startJob } from '../../../src/engine/jobs.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
-import type { Snapshot } from '../../../src/engine/read/snapshot.js';
+import type { Snapshot } from '../../../src/engine/read-state/snapshot.js';
 import type { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
 import { createSimEnv, type SimEnv } from '../../../src/tools/sim/env/sim-env.js';
 import { randomSteps } from '../../../src/tools/sim/env/sim-executor.js';

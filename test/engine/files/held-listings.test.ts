@@ -3,7 +3,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { AssertionError } from '../../../src/base/assert.js';
 import type { Db } from '../../../src/engine/db.js';
-import { ReadState } from '../../../src/engine/read/read-view.js';
+import { ReadState } from '../../../src/engine/read-state/read-view.js';
 import { openSim, TINY } from '../db-fixture.js';
 
 let db: Db;

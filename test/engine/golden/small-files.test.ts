@@ -10,11 +10,11 @@ import { encodeChain } from '../../../src/backup/log/chain.js';
 import { encodeChunk } from '../../../src/backup/log/chunk.js';
 import { crc32Of } from '../../../src/base/bytes/crc32.js';
 import { runBlocking } from '../../../src/base/files/sync-steps.js';
+import { decodeIndex, encodeIndex } from '../../../src/engine/changes/index-file.js';
+import { storeRetentionSteps } from '../../../src/engine/changes/retention-file.js';
 import { readMode, writeMode } from '../../../src/engine/files/mode-file.js';
 import { encodeCurrent } from '../../../src/engine/manifest/current.js';
 import { decodeEdit } from '../../../src/engine/manifest/version-edit.js';
-import { decodeIndex, encodeIndex } from '../../../src/engine/watch/index-file.js';
-import { storeRetentionSteps } from '../../../src/engine/watch/retention-file.js';
 import { writeProgress } from '../../../src/tools/migrate/progress-file.js';
 import { diskOf } from './golden-disk.js';
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Env } from '../../../src/base/env.js';
+import { type Finding, type ReportedRange, reportedRangeOf } from '../../../src/engine/corruption/findings.js';
 import { type CheckReport, checkWorkdir } from '../../../src/engine/inspect/check-workdir.js';
-import { type Finding, type ReportedRange, reportedRangeOf } from '../../../src/engine/inspect/findings.js';
 import { manifestReport } from '../../../src/engine/inspect/manifest-report.js';
 import { type Inspection, openInspection } from '../../../src/engine/inspect/open-inspection.js';
 import { spaceReport } from '../../../src/engine/inspect/space-report.js';

@@ -3,8 +3,8 @@
 import { describe, expect, it } from 'vitest';
 import { IoError } from '../../../src/base/errors.js';
 import { BlockCache } from '../../../src/engine/cache/block-cache.js';
+import { withBadSectors } from '../../../src/engine/corruption/bad-sectors.js';
 import { openDb } from '../../../src/engine/db.js';
-import { withBadSectors } from '../../../src/engine/inspect/bad-sectors.js';
 import { openInspection } from '../../../src/engine/inspect/open-inspection.js';
 import { Salvage } from '../../../src/engine/inspect/salvage.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';

@@ -4,7 +4,7 @@ import { encodeKey, FAMILY_DEFAULT, keySuccessor } from '../../../src/engine/key
 import type { ManifestInit } from '../../../src/engine/manifest/manifest-log.js';
 import type { VersionEdit } from '../../../src/engine/manifest/version-edit.js';
 import type { Version } from '../../../src/engine/manifest/version.js';
-import type { TableMeta } from '../../../src/engine/table-meta.js';
+import type { TableMeta } from '../../../src/engine/sst/table-meta.js';
 
 export const WORKDIR = 'w';
 export const INIT: ManifestInit = { fileNumber: 1, identity: '00112233445566aa', bootId: 'boot-a' };

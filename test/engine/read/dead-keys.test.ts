@@ -7,8 +7,8 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { Db } from '../../../src/engine/db.js';
 import { MemtableCursor } from '../../../src/engine/memtable/memtable-cursor.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
+import { DeadRanges } from '../../../src/engine/read-state/dead-ranges.js';
 import { DeadKeys } from '../../../src/engine/read/dead-keys.js';
-import { DeadRanges } from '../../../src/engine/read/dead-ranges.js';
 import { TableCursor } from '../../../src/engine/sst/table-cursor.js';
 import { openSim, rowsOf } from '../db-fixture.js';
 

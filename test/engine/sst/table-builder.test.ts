@@ -3,14 +3,14 @@ import { AssertionError } from '../../../src/base/assert.js';
 import { CorruptionError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
 import { BlockCache } from '../../../src/engine/cache/block-cache.js';
+import { LZ4 } from '../../../src/engine/compression/codec.js';
 import { KIND_DELETE, KIND_RANGE_DELETE, KIND_VALUE_POINTER } from '../../../src/engine/entry.js';
 import { encodeKey, FAMILY_DEFAULT, keySuccessor } from '../../../src/engine/key.js';
 import { BuilderMemory } from '../../../src/engine/sst/builder-memory.js';
-import { LZ4 } from '../../../src/engine/sst/codec.js';
 import { PrefixRules } from '../../../src/engine/sst/prefix-rules.js';
 import { TableBuilder } from '../../../src/engine/sst/table-builder.js';
 import { TableReader } from '../../../src/engine/sst/table-reader.js';
-import { encodeValuePointer } from '../../../src/engine/vlog/value-pointer.js';
+import { encodeValuePointer } from '../../../src/engine/value-pointer.js';
 import { addAll, build, openBuilt, OPTIONS, PATH, put, randomEntries } from './table-model.js';
 import { TinyFile, tinyFs } from './tiny-fs.js';
 

@@ -6,9 +6,9 @@ import { BlockCache } from '../../../src/engine/cache/block-cache.js';
 import { KIND_DELETE, KIND_PUT, KIND_VALUE_POINTER } from '../../../src/engine/entry.js';
 import { encodeKey, FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { TableBuilder, type TableBuilderOptions } from '../../../src/engine/sst/table-builder.js';
+import type { TableMeta } from '../../../src/engine/sst/table-meta.js';
 import { TableReader, type TableReaderOptions } from '../../../src/engine/sst/table-reader.js';
-import type { TableMeta } from '../../../src/engine/table-meta.js';
-import { encodeValuePointer } from '../../../src/engine/vlog/value-pointer.js';
+import { encodeValuePointer } from '../../../src/engine/value-pointer.js';
 import { compareEntries, type ModelEntry } from '../model-entry.js';
 import { TinyFile, tinyFs } from './tiny-fs.js';
 

@@ -6,7 +6,7 @@
 
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
-import { RecentWrites } from '../../../src/engine/txn/recent-writes.js';
+import { RecentWrites } from '../../../src/engine/concurrency/recent-writes.js';
 import type { Isolation } from '../../../src/engine/txn/transaction.js';
 import { WriteGroup } from '../../../src/engine/write/write-group.js';
 import { WriteQueue } from '../../../src/engine/write/write-queue.js';

@@ -4,9 +4,9 @@ import { beforeEach, describe, expect, it, vi } from 'vitest';
 import type { EncodedRange } from '../../../src/base/key-range.js';
 import { MIB } from '../../../src/base/limits.js';
 import { Prng } from '../../../src/base/prng.js';
+import { NewestRanges, type RangeWrite, RecentWrites } from '../../../src/engine/concurrency/recent-writes.js';
 import { meetsSpans, mergeSpans } from '../../../src/engine/encoded-ranges.js';
 import { encodeKey, FAMILY_DEFAULT, hashEncodedKey } from '../../../src/engine/key.js';
-import { NewestRanges, type RangeWrite, RecentWrites } from '../../../src/engine/txn/recent-writes.js';
 import { seeds } from '../../support/depth.js';
 
 const calls = vi.hoisted(() => ({ compares: 0 }));

@@ -2,8 +2,8 @@
 
 import { expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
+import type { Savepoint } from '../../../src/engine/concurrency/write-set.js';
 import type { Transaction } from '../../../src/engine/txn/transaction.js';
-import type { Savepoint } from '../../../src/engine/txn/write-set.js';
 import { repetitions } from '../../support/depth.js';
 import { openSim, rowsOf, text, TINY } from '../db-fixture.js';
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { TransactionTooLargeError } from '../../../src/base/errors.js';
+import { ReadSet } from '../../../src/engine/concurrency/read-set.js';
+import { WriteSet } from '../../../src/engine/concurrency/write-set.js';
 import { encodeKey, FAMILY_DEFAULT, KeyBuffer } from '../../../src/engine/key.js';
-import { ReadSet } from '../../../src/engine/txn/read-set.js';
-import { WriteSet } from '../../../src/engine/txn/write-set.js';
 import { openSim } from '../db-fixture.js';
 
 const keyOf = (key: string): KeyBuffer => {

@@ -3,11 +3,11 @@ import { checksum } from '../../../src/base/bytes/checksum.js';
 import { writeU32 } from '../../../src/base/bytes/codec.js';
 import { KIB } from '../../../src/base/limits.js';
 import { Prng } from '../../../src/base/prng.js';
-import { CompressionBackoff } from '../../../src/engine/sst/compression-backoff.js';
-import { LookupResult } from '../../../src/engine/sst/lookup-result.js';
+import { CompressionBackoff } from '../../../src/engine/compression/compression-backoff.js';
+import { LookupResult } from '../../../src/engine/iterators/lookup-result.js';
+import { pointerLength, pointerRawLength } from '../../../src/engine/value-pointer.js';
 import { recordSeed, VALUE_LOG_HEADER_BYTES } from '../../../src/engine/vlog/format.js';
 import { ValueLogFile, ValueLogReader } from '../../../src/engine/vlog/reader.js';
-import { pointerLength, pointerRawLength } from '../../../src/engine/vlog/value-pointer.js';
 import { ValueLogWriter } from '../../../src/engine/vlog/writer.js';
 import { createSimEnv } from '../../../src/tools/sim/env/sim-env.js';
 

@@ -1,9 +1,9 @@
 /** The change history syncs off the thread, so other calls arrive while it is being saved. */
 
 import { describe, expect, it } from 'vitest';
+import { decodeIndex } from '../../../src/engine/changes/index-file.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
-import { decodeIndex } from '../../../src/engine/watch/index-file.js';
 import { LOSE_UNSYNCED } from '../../../src/tools/sim/env/mem-crash.js';
 import { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
 import type { PendingSync } from '../../../src/tools/sim/env/mem-operation.js';

@@ -8,7 +8,7 @@ import { attachReader, type Reader } from '../../../src/library/embedded/attach.
 import { type Db, openDb } from '../../../src/library/embedded/open.js';
 import type { Row } from '../../../src/library/embedded/types.js';
 import { text } from '../../engine/db-fixture.js';
-import { ThreadHub, WRITER } from '../../engine/shared/thread-hub.js';
+import { ThreadHub, WRITER } from '../../engine/threads/thread-hub.js';
 import { newEnv } from './fixture.js';
 
 const REUSE = { reuse: true };

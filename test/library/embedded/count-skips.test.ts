@@ -4,7 +4,7 @@
  */
 
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { FlatCursor } from '../../../src/engine/iterators/flat-cursor.js';
+import { FlatCursor } from '../../../src/engine/tree/flat-cursor.js';
 import type { ByteDb } from '../../../src/library/embedded/db.js';
 import { startEmbedded } from '../../conformance/forms.js';
 import { seeds } from '../../support/depth.js';

@@ -3,7 +3,7 @@
 import { expect, it, vi } from 'vitest';
 import { DEFINED_RANGE_BYTES_MAX, DEFINED_RANGE_ROWS_MAX } from '../../../src/base/limits.js';
 import { KeyBuffer } from '../../../src/engine/key.js';
-import { SnapshotRegistry } from '../../../src/engine/read/snapshot.js';
+import { SnapshotRegistry } from '../../../src/engine/read-state/snapshot.js';
 import { openBytes } from '../../../src/library/embedded/open-bytes.js';
 import { openDb } from '../../../src/library/embedded/open.js';
 import { QueueRows } from '../../../src/library/indexes/embedded/queue-rows.js';

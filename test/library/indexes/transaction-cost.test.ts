@@ -1,7 +1,7 @@
 /** Tests that the transactions of a defined collection neither repeat work nor wait without need. */
 
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { WriteSet } from '../../../src/engine/txn/write-set.js';
+import { WriteSet } from '../../../src/engine/concurrency/write-set.js';
 import { WriteBuffer } from '../../../src/library/client/txn/write-buffer.js';
 import { openDb } from '../../../src/library/embedded/open.js';
 import { newEnv } from '../embedded/fixture.js';

@@ -1,5 +1,5 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { leaseMsFor } from '../../../src/engine/txn/wait-lines.js';
+import { leaseMsFor } from '../../../src/engine/concurrency/wait-lines.js';
 import type { ByteDb } from '../../../src/library/embedded/db.js';
 import { Places } from '../../../src/library/multi-process/member/places.js';
 import { Turn } from '../../../src/library/multi-process/owner/turns.js';

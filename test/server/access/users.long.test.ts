@@ -12,7 +12,7 @@ import { findEvidence } from '../../../src/cluster/raftstore/recovery/txn-eviden
 import type { Call } from '../../../src/cluster/rpc/messages/calls.js';
 import type { TransactionId } from '../../../src/cluster/rpc/messages/txn.js';
 import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM } from '../../../src/engine/key.js';
-import { decideLocks } from '../../../src/engine/region/stored-locks.js';
+import { decideLocks } from '../../../src/engine/store-rows/stored-locks.js';
 import { resultOf } from '../../../src/library/client/cluster-calls.js';
 import type { ClusterClient } from '../../../src/library/client/index.js';
 import type { ReachedCluster } from '../../../src/library/client/reach-cluster.js';

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
-import { LZ4 } from '../../../src/engine/sst/codec.js';
+import { LZ4 } from '../../../src/engine/compression/codec.js';
 import {
   drawSize,
   isValueOf,

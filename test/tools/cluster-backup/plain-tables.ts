@@ -1,8 +1,8 @@
 /** Builds the tables that the tests ingest into clusters. */
 
 import { KIND_DELETE, KIND_PUT } from '../../../src/engine/entry.js';
-import { MemoryFile } from '../../../src/engine/external/memory-file.js';
 import { PlainTableBuilder } from '../../../src/engine/external/plain-table.js';
+import { MemoryFile } from '../../../src/engine/files/memory-file.js';
 import { encodeKey, FAMILY_DEFAULT } from '../../../src/engine/key.js';
 
 /** A value of undefined is a delete. */

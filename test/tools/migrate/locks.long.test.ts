@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import type { Env } from '../../../src/base/env.js';
 import { type Db, openDb } from '../../../src/engine/db.js';
-import { decideLocks } from '../../../src/engine/region/stored-locks.js';
+import { decideLocks } from '../../../src/engine/store-rows/stored-locks.js';
 import { rollBackWorkdir } from '../../../src/tools/migrate/migrate-workdir.js';
 import { halfCommitter } from '../../library/client/support/half-committer.js';
 import { type SimulatedCluster, startCluster } from '../../support/simulated-cluster.js';

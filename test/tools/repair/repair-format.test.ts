@@ -6,7 +6,7 @@ import { expect, it } from 'vitest';
 import { runBlocking } from '../../../src/base/files/sync-steps.js';
 import { ManifestLog } from '../../../src/engine/manifest/manifest-log.js';
 import { readManifest } from '../../../src/engine/manifest/manifest-reader.js';
-import { manifestInit } from '../../../src/engine/tree.js';
+import { manifestInit } from '../../../src/engine/tree/tree.js';
 import { createNodeEnv } from '../../../src/env/node-env.js';
 import { open } from '../../../src/index.js';
 import { repairWorkdir } from '../../../src/library/embedded/salvage.js';

@@ -1,7 +1,7 @@
 /** Reads and compares the contents of databases. */
 
 import type { Db } from '../../../src/engine/db.js';
-import type { Snapshot } from '../../../src/engine/read/snapshot.js';
+import type { Snapshot } from '../../../src/engine/read-state/snapshot.js';
 
 export type Content = ReadonlyMap<string, Buffer>;
 

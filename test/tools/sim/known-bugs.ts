@@ -197,7 +197,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     breaks: ['store-runs'],
     edits: [
       edit(
-        'engine/tree.ts',
+        'engine/tree/tree.ts',
         'readBack(this.tablePath(meta.fileNumber), () => this.#openTable(meta));',
         'this.#openTable(meta);',
       ),
@@ -307,7 +307,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
       NO_COMMIT_ABOVE,
       REFUSE_VALID_TIMESTAMPS,
       REPORT_CONFLICTS_IN_DOUBT,
-      edit('engine/txn/attempts.ts', NO_RETRY_IN_DOUBT, ''),
+      edit('engine/concurrency/attempts.ts', NO_RETRY_IN_DOUBT, ''),
     ],
   },
   {
@@ -318,7 +318,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
       REFUSE_VALID_TIMESTAMPS,
       REPORT_CONFLICTS_IN_DOUBT,
       // `db.transaction()` stays correct, so that only the Redis workload can find this bug.
-      edit('engine/txn/attempts.ts', NO_RETRY_IN_DOUBT, "if (error.outcome !== 'none') throw error;"),
+      edit('engine/concurrency/attempts.ts', NO_RETRY_IN_DOUBT, "if (error.outcome !== 'none') throw error;"),
       edit(
         'redis/backend/cluster/shared-snapshots.ts',
         "return isRefused && (error as NokvError).outcome === 'none';",
@@ -430,7 +430,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     breaks: ['restored-whole', 'watch'],
     edits: [
       edit('engine/external/ingest.ts', 'history.mayHaveTokens', 'history.isOn'),
-      edit('engine/watch/sequence-ledger.ts', 'span.startSeq === ingestSeq', 'true'),
+      edit('engine/changes/sequence-ledger.ts', 'span.startSeq === ingestSeq', 'true'),
     ],
   },
   {

@@ -14,7 +14,7 @@ import { type Db, openDb } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { startJob } from '../../../src/engine/jobs.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
-import type { Snapshot } from '../../../src/engine/read/snapshot.js';
+import type { Snapshot } from '../../../src/engine/read-state/snapshot.js';
 import type { Transaction } from '../../../src/engine/txn/transaction.js';
 import { WriteQueue } from '../../../src/engine/write/write-queue.js';
 import type { CrashPolicy } from '../../../src/tools/sim/env/mem-crash.js';

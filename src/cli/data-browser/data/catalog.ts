@@ -3,8 +3,8 @@
 import type { Clock } from '../../../base/env.js';
 import { hasCode, NokvError } from '../../../base/errors.js';
 import type { UserRange } from '../../../base/key-range.js';
+import type { RangeEstimate } from '../../../engine/estimate/range-estimate.js';
 import { boundsOf, keyRangeOf } from '../../../engine/key-range.js';
-import type { RangeEstimate } from '../../../engine/read/range-estimate.js';
 import { internalPrefixOf } from '../../../library/indexes/format/layout.js';
 import { isHead } from '../../../redis/keyspace/head.js';
 import { DATABASES, LOCAL_OWNER_ROWS, RESERVED_ROWS } from '../../../redis/keyspace/row-keys.js';

@@ -3,8 +3,8 @@
 import { intersectRanges, isEmptyRange, type UserRange } from '../../../base/key-range.js';
 import { MIB } from '../../../base/limits.js';
 import { COLLECTIONS_MARK } from '../../../base/rows/collection-key.js';
+import type { RangeEstimate } from '../../../engine/estimate/range-estimate.js';
 import { boundsOf, keyRangeOf } from '../../../engine/key-range.js';
-import type { RangeEstimate } from '../../../engine/read/range-estimate.js';
 import type { DefinedRows } from '../../../library/indexes/defined-rows.js';
 import { rowKeyOf } from '../../../redis/keyspace/row-keys.js';
 import { DbRows } from '../../../tools/row-store/db-rows.js';

@@ -5,13 +5,13 @@
 
 import type { Fs } from '../../../base/env.js';
 import { NokvError } from '../../../base/errors.js';
+import type { Finding } from '../../../engine/corruption/findings.js';
 import { tableName, valueLogName, walName } from '../../../engine/files/file-names.js';
 import { CLUSTER, readMode } from '../../../engine/files/mode-file.js';
-import type { Finding } from '../../../engine/inspect/findings.js';
 import type { ValueLogReport } from '../../../engine/inspect/value-log-report.js';
 import { encodeKey, FAMILY_DEFAULT, REGION_FAMILIES } from '../../../engine/key.js';
 import type { VersionEdit } from '../../../engine/manifest/version-edit.js';
-import type { TableMeta } from '../../../engine/table-meta.js';
+import type { TableMeta } from '../../../engine/sst/table-meta.js';
 import { type EncodedRange, KeyAxis } from '../../../tools/diagnose/inspect/key-axis.js';
 import {
   type Placement,

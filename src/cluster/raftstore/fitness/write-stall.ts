@@ -6,7 +6,7 @@
 
 import type { Env } from '../../../base/env.js';
 import { lacksDescriptors, NokvError } from '../../../base/errors.js';
-import { unreadableFileOf } from '../../../engine/inspect/bad-sectors.js';
+import { unreadableFileOf } from '../../../engine/corruption/bad-sectors.js';
 import type { RaftLogStore } from '../../../raft/log/raft-log-store.js';
 import { refused, type Reply } from '../responses.js';
 import type { Alarms } from '../status/alarms.js';

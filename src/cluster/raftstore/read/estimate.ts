@@ -1,8 +1,8 @@
 /** Estimates the number of rows that a region has in a range. The leader answers at once, without ReadIndex. */
 
 import { containsRange, FIRST_KEY } from '../../../base/key-range.js';
+import { estimateRange } from '../../../engine/estimate/range-estimate.js';
 import { encodeKey } from '../../../engine/key.js';
-import { estimateRange } from '../../../engine/read/range-estimate.js';
 import type { ClusterDb } from '../../../engine/region/cluster-db.js';
 import type { EstimateCall } from '../../rpc/messages/kv.js';
 import type { Peer } from '../peer.js';

@@ -13,9 +13,9 @@ import { ROUND_RANGES_MAX } from '../../../engine/async/async-read.js';
 import { READ_DEFERRED } from '../../../engine/async/read-gate.js';
 import { FAMILY_DEFAULT, FAMILY_ELEMENTS, locksOf } from '../../../engine/key.js';
 import type { FamilyName } from '../../../engine/options.js';
+import { rangeIn } from '../../../engine/read/changes-since.js';
 import type { DbIterator } from '../../../engine/read/db-iterator.js';
 import { keysPutSince } from '../../../engine/read/newer-entries.js';
-import { rangeIn } from '../../../engine/region/changes-since.js';
 import type { ClusterDb } from '../../../engine/region/cluster-db.js';
 import type { Result } from '../../rpc/messages/calls.js';
 import {

@@ -13,7 +13,7 @@ import type { UserRange } from '../../../base/key-range.js';
 import { MIB } from '../../../base/limits.js';
 import { commitRecordsOf, locksOf, ROW_FAMILIES } from '../../../engine/key.js';
 import type { ClusterDb } from '../../../engine/region/cluster-db.js';
-import { decodeCommitRecord, decodeLock } from '../../../engine/region/transaction-rows.js';
+import { decodeCommitRecord, decodeLock } from '../../../engine/store-rows/transaction-rows.js';
 import type { TxnEvidence } from '../../rpc/messages/recover.js';
 import { type TransactionId, transactionName } from '../../rpc/messages/txn.js';
 import { ownerName } from '../row-name.js';

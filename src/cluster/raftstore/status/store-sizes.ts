@@ -5,9 +5,9 @@
 
 import type { Env } from '../../../base/env.js';
 import { ClosedError } from '../../../base/errors.js';
-import type { RangeSizes } from '../../../engine/read/range-sizes.js';
+import type { RangeSizes } from '../../../engine/estimate/range-sizes.js';
+import { freeBytes } from '../../../engine/files/free-bytes.js';
 import type { ClusterDb } from '../../../engine/region/cluster-db.js';
-import { freeBytes } from '../../../engine/write/free-bytes.js';
 import type { RegionMeta } from '../region/metadata.js';
 
 const FRESH_MS = 5_000;

@@ -10,13 +10,13 @@ import { CorruptionError, IoError } from '../../../base/errors.js';
 import { containsKey, type RowRange, type UserRange } from '../../../base/key-range.js';
 import { rowName } from '../../../base/rows/row-name.js';
 import type { BatchOperation } from '../../../engine/batch.js';
+import { unreadableFileOf } from '../../../engine/corruption/bad-sectors.js';
 import { KIND_PUT } from '../../../engine/entry.js';
-import { unreadableFileOf } from '../../../engine/inspect/bad-sectors.js';
 import { locksOf, ROW_FAMILIES } from '../../../engine/key.js';
 import type { FamilyName } from '../../../engine/options.js';
 import type { ClusterDb } from '../../../engine/region/cluster-db.js';
 import { encodedRangeOf } from '../../../engine/region/lost-ranges.js';
-import { type CommitRecord, decodeLock, type LockRecord } from '../../../engine/region/transaction-rows.js';
+import { type CommitRecord, decodeLock, type LockRecord } from '../../../engine/store-rows/transaction-rows.js';
 import type { RowKey, TransactionId } from '../../rpc/messages/txn.js';
 import type { RegionMeta } from '../region/metadata.js';
 

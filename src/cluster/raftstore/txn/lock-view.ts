@@ -6,7 +6,7 @@
 import { NokvError } from '../../../base/errors.js';
 import type { RowRange } from '../../../base/key-range.js';
 import { rowName } from '../../../base/rows/row-name.js';
-import type { CommitRecord } from '../../../engine/region/transaction-rows.js';
+import type { CommitRecord } from '../../../engine/store-rows/transaction-rows.js';
 import type { RowKey, TransactionId } from '../../rpc/messages/txn.js';
 import { RowIndex } from '../row-index.js';
 import type { Proposals } from '../write/proposals.js';

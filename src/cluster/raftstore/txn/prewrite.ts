@@ -25,7 +25,7 @@ import { containsKey } from '../../../base/key-range.js';
 import { wallMsOf } from '../../../base/time/timestamp.js';
 import { KIND_PUT } from '../../../engine/entry.js';
 import { locksOf } from '../../../engine/key.js';
-import { encodeLock, type LockRecord } from '../../../engine/region/transaction-rows.js';
+import { encodeLock, type LockRecord } from '../../../engine/store-rows/transaction-rows.js';
 import type { Result } from '../../rpc/messages/calls.js';
 import type { PrewriteCall, RowKey } from '../../rpc/messages/txn.js';
 import { UNNAMED } from '../row-name.js';

@@ -22,7 +22,7 @@ import {
   encodeCommitRecord,
   type LockRecord,
   type CommitRecord,
-} from '../../../engine/region/transaction-rows.js';
+} from '../../../engine/store-rows/transaction-rows.js';
 import type { Result } from '../../rpc/messages/calls.js';
 import type { TransactionId } from '../../rpc/messages/txn.js';
 import type { RegionMeta } from '../region/metadata.js';

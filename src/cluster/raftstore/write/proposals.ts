@@ -15,7 +15,7 @@ import { TransientMap } from '../../../base/transient-map.js';
 import type { BatchOperation } from '../../../engine/batch.js';
 import { KIND_PUT } from '../../../engine/entry.js';
 import { ROW_FAMILIES } from '../../../engine/key.js';
-import type { CommitRecord } from '../../../engine/region/transaction-rows.js';
+import type { CommitRecord } from '../../../engine/store-rows/transaction-rows.js';
 import type { Entries, Entry } from '../../../raft/core/index.js';
 import type { TransactionId } from '../../rpc/messages/txn.js';
 import { hasOnlyRows, type RequestRecord, type RegionEntry } from '../region/entry.js';

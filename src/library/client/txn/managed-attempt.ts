@@ -1,7 +1,7 @@
 /**
  * The commit of one attempt of a managed transaction, or of a batch of Redis commands, on a cluster. After a conflict,
  * the retry waits for its turn in the leaders' queues (contention.ts). The retries of one client first line up by key
- * (engine/txn/wait-lines.ts), so only the oldest of them queues there.
+ * (engine/concurrency/wait-lines.ts), so only the oldest of them queues there.
  */
 
 import { ConflictError } from '../../../base/errors.js';
@@ -15,8 +15,8 @@ import {
 } from '../../../base/key-range.js';
 import type { Result } from '../../../cluster/rpc/messages/calls.js';
 import { isAtomicOperation, type Unchanged, type WriteCall } from '../../../cluster/rpc/messages/kv.js';
+import { CONTENDED_KEYS_MAX, type Ticket } from '../../../engine/concurrency/wait-lines.js';
 import { conflictOn } from '../../../engine/shown-key.js';
-import { CONTENDED_KEYS_MAX, type Ticket } from '../../../engine/txn/wait-lines.js';
 import { type Contention, isGuard } from '../write/contention.js';
 import { rangeAsRead } from '../write/reserve-rows.js';
 import { contendedKey, readsOf } from '../write/write-turn.js';

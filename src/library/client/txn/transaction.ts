@@ -45,11 +45,11 @@ import {
   type ScanCall,
   type WriteCall,
 } from '../../../cluster/rpc/messages/kv.js';
+import { refusedCommit, unfitForLayer } from '../../../engine/concurrency/attempts.js';
+import type { RunningModifies } from '../../../engine/concurrency/modify-in-transaction.js';
+import type { Ticket } from '../../../engine/concurrency/wait-lines.js';
 import { keyRangeOf, rangeToClear } from '../../../engine/key-range.js';
 import { conflictOn } from '../../../engine/shown-key.js';
-import { refusedCommit, unfitForLayer } from '../../../engine/txn/attempts.js';
-import type { RunningModifies } from '../../../engine/txn/modify-in-transaction.js';
-import type { Ticket } from '../../../engine/txn/wait-lines.js';
 import type { ReadRow, RowAccess } from '../../indexes/host.js';
 import { ClusterScan, ownValue, type ScanPlan } from '../cluster-scan.js';
 import { checkOptions, type ClusterRange, type ClusterReadOptions, type ClusterScanOptions } from '../options.js';

@@ -1,7 +1,7 @@
 /** Converts the engine's key ranges to those in which defined collections lie. */
 
 import { successorOf, type UserRange } from '../../../base/key-range.js';
-import { reportedRangeOf } from '../../../engine/inspect/findings.js';
+import { reportedRangeOf } from '../../../engine/corruption/findings.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
 
 /**

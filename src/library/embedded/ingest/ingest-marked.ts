@@ -9,7 +9,7 @@ import { checkForeign, type IngestOptions, type IngestResult } from '../../../en
 import { removeTablesLater } from '../../../engine/external/remove-tables.js';
 import { parseStagedName, STAGED_MS_MAX, stagedPrefix } from '../../../engine/files/file-names.js';
 import { settledFile } from '../../../engine/files/settled-path.js';
-import type { TableMeta } from '../../../engine/table-meta.js';
+import type { TableMeta } from '../../../engine/sst/table-meta.js';
 import { IngestMarks } from './mark-ingested.js';
 import { ingestMarkedTables } from './marked-tables.js';
 

@@ -5,7 +5,7 @@
 
 import { checkNumeric } from '../../../base/arguments/early-checks.js';
 import { andThen, type Awaitable } from '../../../base/awaitable.js';
-import type { Core } from '../../../engine/core.js';
+import type { Core } from '../../../engine/core/core.js';
 import type { Row as EngineRow } from '../../../engine/read/row.js';
 import { AsyncRowIterator, RowIterator } from '../../../engine/read/scan-iterators.js';
 import type { Scan } from '../../../engine/read/scan.js';

@@ -1,10 +1,10 @@
 /** Implements `DirectAccess.pinReads`: the point reads of a transaction, without the writes that it makes later. */
 
+import { firstWriteAt, keyText } from '../../../engine/concurrency/write-set.js';
 import type { Db } from '../../../engine/db.js';
 import { rangeToClear } from '../../../engine/key-range.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
 import type { Transaction } from '../../../engine/txn/transaction.js';
-import { firstWriteAt, keyText } from '../../../engine/txn/write-set.js';
 import type { PinnedReads } from '../host.js';
 
 /** The caller must not use the result after the transaction has ended. */

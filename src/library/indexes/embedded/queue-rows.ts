@@ -14,7 +14,7 @@ import { KIND_DELETE, KIND_PUT, NO_EXPIRY } from '../../../engine/entry.js';
 import { keyRangeOf, rangeToClear } from '../../../engine/key-range.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
 import type { DbParts } from '../../../engine/parts.js';
-import type { ReadState } from '../../../engine/read/read-view.js';
+import type { ReadState } from '../../../engine/read-state/read-view.js';
 import { visitRows } from '../../../engine/read/visit-rows.js';
 import { findPending, pendingKeys } from '../../../engine/write/pending-entries.js';
 import { resolveBatch, rowInQueue } from '../../../engine/write/resolve-batch.js';
@@ -23,7 +23,7 @@ import type { ByteRange, Expiry, RowAccess } from '../host.js';
 
 /**
  * The memory of an operation, apart from its key and its value. A transaction counts the same
- * (engine/txn/write-set.ts).
+ * (engine/concurrency/write-set.ts).
  */
 const OPERATION_BYTES = 600;
 

@@ -1,8 +1,8 @@
-/** Connects `modify` (engine/txn/modify.ts) to a defined collection and its schema. */
+/** Connects `modify` (engine/concurrency/modify.ts) to a defined collection and its schema. */
 
 import type { RowEntry } from '../../../base/arguments/types.js';
 import type { Awaitable } from '../../../base/awaitable.js';
-import type { ModifiedRow, NewExpiry } from '../../../engine/txn/modify.js';
+import type { ModifiedRow, NewExpiry } from '../../../engine/concurrency/modify.js';
 import type { CollectionKeys } from '../collection-keys.js';
 import { copied } from '../copied-argument.js';
 import { encodedRow } from '../schema/encoded-row.js';

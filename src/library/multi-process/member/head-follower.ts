@@ -8,10 +8,10 @@
  */
 
 import type { Clock, FsFile, MemberSite } from '../../../base/env.js';
-import type { Tailer } from '../../../engine/core.js';
+import type { Place } from '../../../engine/changes/place.js';
+import type { Tailer } from '../../../engine/core/core.js';
 import { NO_KEY } from '../../../engine/memtable/memtable.js';
 import type { DbParts } from '../../../engine/parts.js';
-import type { Place } from '../../../engine/watch/place.js';
 import { Head, LEASE_MS } from '../head.js';
 
 /** The WAL grows fast if it gets this many entries between two ticks. */

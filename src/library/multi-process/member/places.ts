@@ -1,5 +1,5 @@
 /**
- * The wait lines inside a member (engine/txn/wait-lines.ts). A transaction may request a turn from the owner only while
+ * The wait lines inside a member (engine/concurrency/wait-lines.ts). A transaction may request a turn from the owner only while
  * it holds its lines here, so the member has one place per key at the owner. A stopped member thus stalls a key for one
  * lease, however many of its transactions wait.
  *
@@ -10,9 +10,9 @@
 import type { Clock } from '../../../base/env.js';
 import { Fifo } from '../../../base/fifo.js';
 import { runSoon } from '../../../base/time/microtask.js';
+import type { Reservation } from '../../../engine/concurrency/reservation.js';
+import { CONTENDED_KEYS_MAX, type Turn as Place, WaitLines } from '../../../engine/concurrency/wait-lines.js';
 import { mergeSpans } from '../../../engine/encoded-ranges.js';
-import type { Reservation } from '../../../engine/txn/reservation.js';
-import { CONTENDED_KEYS_MAX, type Turn as Place, WaitLines } from '../../../engine/txn/wait-lines.js';
 import type { KeySets } from '../operations.js';
 import { linesOf } from '../turn-lines.js';
 import { type Request, type Requests, WINDOW_BYTES, WINDOW_REQUESTS } from './requests.js';

@@ -6,9 +6,9 @@
 
 import type { EncodedRange } from '../../../base/key-range.js';
 import type { Change } from '../../../base/rows/change.js';
-import type { OpenWatch, WatchStart } from '../../../engine/member-link.js';
-import { Consumer } from '../../../engine/watch/consumer.js';
-import { isBefore, type Place, placeOf } from '../../../engine/watch/place.js';
+import { Consumer } from '../../../engine/changes/consumer.js';
+import { isBefore, type Place, placeOf } from '../../../engine/changes/place.js';
+import type { OpenWatch, WatchStart } from '../../../engine/core/member-link.js';
 import type { Pull, Pulled } from '../calls.js';
 import type { KeepAlive } from './keep-alive.js';
 

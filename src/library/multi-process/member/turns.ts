@@ -3,12 +3,12 @@
  * request that obtained it.
  *
  * A transaction's function may await a write of its own that the turn stalls. The turn then yields, by the rules of
- * engine/txn/reservation.ts: the member releases it, and withholds the result of that write until the lease would have
+ * engine/concurrency/reservation.ts: the member releases it, and withholds the result of that write until the lease would have
  * ended.
  */
 
 import type { Env } from '../../../base/env.js';
-import { GRACE_MS, type Reservation } from '../../../engine/txn/reservation.js';
+import { GRACE_MS, type Reservation } from '../../../engine/concurrency/reservation.js';
 import { KIND_RELEASE } from '../protocol.js';
 import { Places } from './places.js';
 import type { Requests } from './requests.js';

@@ -1,6 +1,6 @@
 /**
  * The reservations of all members. A transaction that has had a conflict waits in the lines of the keys that it writes
- * (engine/txn/wait-lines.ts). During its turn, no other write changes what it has read or written, so its retry
+ * (engine/concurrency/wait-lines.ts). During its turn, no other write changes what it has read or written, so its retry
  * commits.
  *
  * A turn is only advice, and every commit is validated as usual. These rules keep the writes moving:
@@ -17,11 +17,16 @@ import type { Clock, Timer } from '../../../base/env.js';
 import type { EncodedRange } from '../../../base/key-range.js';
 import { runSoon } from '../../../base/time/microtask.js';
 import type { BatchOperation } from '../../../engine/batch.js';
+import {
+  CONTENDED_KEYS_MAX,
+  leaseMsFor,
+  type Turn as LinePlace,
+  WaitLines,
+} from '../../../engine/concurrency/wait-lines.js';
+import { keyText } from '../../../engine/concurrency/write-set.js';
 import { meetsSpans, mergeSpans, spanOf } from '../../../engine/encoded-ranges.js';
 import { KIND_RANGE_DELETE } from '../../../engine/entry.js';
 import { KeyBuffer } from '../../../engine/key.js';
-import { CONTENDED_KEYS_MAX, leaseMsFor, type Turn as LinePlace, WaitLines } from '../../../engine/txn/wait-lines.js';
-import { keyText } from '../../../engine/txn/write-set.js';
 import type { KeySets } from '../operations.js';
 import { linesOf } from '../turn-lines.js';
 import type { OpenRequest, ConnectedMember } from './connected-member.js';

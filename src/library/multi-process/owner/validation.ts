@@ -4,8 +4,8 @@
  */
 
 import type { ConflictReason } from '../../../base/errors.js';
+import type { RecentWrite, RecentWrites } from '../../../engine/concurrency/recent-writes.js';
 import { hashEncodedKey, userKeyOf } from '../../../engine/key.js';
-import type { RecentWrite, RecentWrites } from '../../../engine/txn/recent-writes.js';
 import type { KeySets } from '../operations.js';
 import type { Conflict } from '../protocol.js';
 

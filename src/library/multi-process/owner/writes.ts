@@ -18,12 +18,12 @@ import {
   type PendingGroups,
   readsRow,
 } from '../../../engine/batch.js';
+import { RecentWrites } from '../../../engine/concurrency/recent-writes.js';
+import { LEASE_MS_MAX } from '../../../engine/concurrency/reservation.js';
+import { nothingWritten } from '../../../engine/core/nothing-written.js';
 import { KIND_PUT } from '../../../engine/entry.js';
 import type { DbParts } from '../../../engine/parts.js';
 import { conflictOn } from '../../../engine/shown-key.js';
-import { RecentWrites } from '../../../engine/txn/recent-writes.js';
-import { LEASE_MS_MAX } from '../../../engine/txn/reservation.js';
-import { nothingWritten } from '../../../engine/write/nothing-written.js';
 import { resolveBatch } from '../../../engine/write/resolve-batch.js';
 import type { WriteGroup } from '../../../engine/write/write-group.js';
 import type { WriteQueue } from '../../../engine/write/write-queue.js';

@@ -9,7 +9,7 @@ import {
   CLUSTER_VERSION_OF_PROTOCOL_4,
   CLUSTER_VERSION_OF_PROTOCOL_5,
 } from '../../../cluster/rpc/messages/cluster-record.js';
-import { WaitLines } from '../../../engine/txn/wait-lines.js';
+import { WaitLines } from '../../../engine/concurrency/wait-lines.js';
 import type { ClusterCalls } from '../../../library/client/cluster-calls.js';
 import type { CursorStore, Lookups } from '../../backend.js';
 import { ClusterReader } from './cluster-reader.js';

@@ -1,6 +1,6 @@
 /**
  * Runs a batch of commands as one managed transaction. This is the whole general path, in the gateway's thread and in a
- * worker thread. The retry loop (engine/txn/attempts.ts) and the wait for a turn (client/txn/managed-attempt.ts) are
+ * worker thread. The retry loop (engine/concurrency/attempts.ts) and the wait for a turn (client/txn/managed-attempt.ts) are
  * those of the client's `transaction`.
  *
  * 1. The command closures run one after another at one snapshot (decision.ts).
@@ -25,8 +25,8 @@
 import { ConflictError, NokvError } from '../../../base/errors.js';
 import type { Result } from '../../../cluster/rpc/messages/calls.js';
 import { WRITE_BYTES_MAX, type WriteCall } from '../../../cluster/rpc/messages/kv.js';
-import { type Attempted, runAttempts } from '../../../engine/txn/attempts.js';
-import type { Ticket } from '../../../engine/txn/wait-lines.js';
+import { type Attempted, runAttempts } from '../../../engine/concurrency/attempts.js';
+import type { Ticket } from '../../../engine/concurrency/wait-lines.js';
 import { resultOf } from '../../../library/client/cluster-calls.js';
 import { isTooMuchToClear } from '../../../library/client/range-deletes.js';
 import { EvaluationTime, STALE_TIME } from '../../../library/client/routing/evaluation-time.js';

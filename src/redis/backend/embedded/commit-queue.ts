@@ -9,12 +9,12 @@
 
 import type { Clock } from '../../../base/env.js';
 import type { BatchOperation } from '../../../engine/batch.js';
+import { FORMAT_REDIS_TYPES } from '../../../engine/core/format-gate.js';
+import { nothingWritten } from '../../../engine/core/nothing-written.js';
 import type { Db } from '../../../engine/db.js';
 import { KIND_PUT } from '../../../engine/entry.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM } from '../../../engine/key.js';
 import type { Durability } from '../../../engine/options.js';
-import { FORMAT_REDIS_TYPES } from '../../../engine/write/format-gate.js';
-import { nothingWritten } from '../../../engine/write/nothing-written.js';
 import { isHead } from '../../keyspace/head.js';
 import { databasesIn, exclusiveSpansOf, hasReservedPrefix } from '../../keyspace/row-keys.js';
 import type { FullDisk } from './full-disk.js';

@@ -7,8 +7,8 @@
 import { assert } from '../../../base/assert.js';
 import { pooledCopy } from '../../../base/bytes/pooled-bytes.js';
 import type { Db } from '../../../engine/db.js';
+import type { Snapshot as EngineSnapshot } from '../../../engine/read-state/snapshot.js';
 import type { EntryReader } from '../../../engine/read/entry-reader.js';
-import type { Snapshot as EngineSnapshot } from '../../../engine/read/snapshot.js';
 import { COUNT_NONE, type Counting, type Snapshot, type StoredValue, type View } from '../../backend.js';
 import { checkRowKey } from '../../keyspace/row-keys.js';
 import { familyOfRow, storedKeyOfRow } from '../local-rows.js';

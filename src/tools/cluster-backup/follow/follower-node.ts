@@ -4,7 +4,7 @@ import type { LogFollower } from '../../../backup/log/follower.js';
 import type { LogLevel } from '../../../base/env.js';
 import type { S3Options } from '../../../base/object-store.js';
 import { tlsStats } from '../../../cluster/config/tls-stats.js';
-import { backupLogStats } from '../../../engine/backup-log-stats.js';
+import { backupLogStats } from '../../../engine/core/backup-log-stats.js';
 import type { MetricsServer, MetricsServerOptions, SiteAnswer } from '../../../env/metrics/metrics-server.js';
 import { createNodeEnv } from '../../../env/node-env.js';
 import { type ClusterFlags, credentialsOf, seedAddressesOf } from '../../../library/client/connect-to.js';

@@ -23,7 +23,7 @@ import { identityText } from '../../../cluster/rpc/messages/cluster-record.js';
 import type { Db } from '../../../engine/db.js';
 import { ContentDigest } from '../../../engine/digest/content-digest.js';
 import { digestText } from '../../../engine/digest/row-digest.js';
-import type { Snapshot } from '../../../engine/read/snapshot.js';
+import type { Snapshot } from '../../../engine/read-state/snapshot.js';
 import { type PlainRow, tableOfRows } from './table-of-rows.js';
 
 const TABLE_BYTES = 8 * MIB;

@@ -2,8 +2,8 @@
 
 import type { Env } from '../../../base/env.js';
 import { KIND_PUT } from '../../../engine/entry.js';
-import { MemoryFile } from '../../../engine/external/memory-file.js';
 import { PlainTableBuilder } from '../../../engine/external/plain-table.js';
+import { MemoryFile } from '../../../engine/files/memory-file.js';
 import { newIdentity } from '../../../engine/files/unique-identity.js';
 import { KeyBuffer } from '../../../engine/key.js';
 

@@ -6,8 +6,8 @@ import { byStart } from '../../../base/key-range.js';
 import type { RegionMeta } from '../../../cluster/raftstore/region/metadata.js';
 import { corruptionHint } from '../../../cluster/raftstore/repair/corruption-hint.js';
 import { isPdStore } from '../../../cluster/rpc/pd-region.js';
+import type { Finding } from '../../../engine/corruption/findings.js';
 import { CLUSTER, hasDatabase, hasMode, readMode } from '../../../engine/files/mode-file.js';
-import type { Finding } from '../../../engine/inspect/findings.js';
 import { createNodeEnv } from '../../../env/node-env.js';
 import { readRegionRows } from './stored-regions.js';
 

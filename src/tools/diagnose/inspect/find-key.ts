@@ -6,13 +6,13 @@
 import { familyOf } from '../../../base/arguments/families.js';
 import { NokvError } from '../../../base/errors.js';
 import { TIMESTAMP_MIN, wallMsOf } from '../../../base/time/timestamp.js';
+import type { Finding } from '../../../engine/corruption/findings.js';
 import { MEMBER_MODES, readMode } from '../../../engine/files/mode-file.js';
+import { isDataFile } from '../../../engine/files/workdir-files.js';
 import { mustHoldFiles, unusedFiles } from '../../../engine/inspect/check-workdir.js';
-import type { Finding } from '../../../engine/inspect/findings.js';
 import { KeyFinder, type KeyHistory, type StoredVersion } from '../../../engine/inspect/key-history.js';
 import { listLostRanges } from '../../../engine/inspect/lost-range-findings.js';
 import { type Inspection, openInspection } from '../../../engine/inspect/open-inspection.js';
-import { isDataFile } from '../../../engine/inspect/workdir-files.js';
 import { FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_WRITE } from '../../../engine/key.js';
 import type { FamilyName } from '../../../engine/options.js';
 import { createNodeEnv } from '../../../env/node-env.js';

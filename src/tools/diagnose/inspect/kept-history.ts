@@ -9,7 +9,7 @@ import { decodeStoreRow, regionKey, STORE_KEY } from '../../../cluster/raftstore
 import { storedFloor } from '../../../cluster/raftstore/txn/safe-point-floor.js';
 import { historyMsOf } from '../../../cluster/rpc/messages/history-window.js';
 import { FAMILY_SYSTEM } from '../../../engine/key.js';
-import type { History } from '../../../engine/read/snapshot.js';
+import type { History } from '../../../engine/read-state/snapshot.js';
 import { openClusterDb } from '../../../engine/region/cluster-db.js';
 import { createNodeEnv } from '../../../env/node-env.js';
 

@@ -9,7 +9,7 @@ import { asBuffer } from '../../../base/bytes/bytes.js';
 import { isInternalName, splitCollectionKey } from '../../../base/rows/collection-key.js';
 import { META_NAME } from '../../../base/rows/definition-key.js';
 import { escapeUnprintable, readableKey } from '../../../base/text/escaped-text.js';
-import { reportedRangeOf } from '../../../engine/inspect/findings.js';
+import { reportedRangeOf } from '../../../engine/corruption/findings.js';
 import {
   commitRecordsOf,
   DATA_FAMILIES,

@@ -14,7 +14,7 @@ import { KIND_DELETE } from '../../../engine/entry.js';
 import { PlainTable } from '../../../engine/external/plain-table.js';
 import type { KeyFinder } from '../../../engine/inspect/key-history.js';
 import { encodeKey, familyName, locksOf, commitRecordsOf, ROW_FAMILIES } from '../../../engine/key.js';
-import { decodeLock, decodeCommitRecord, type LockRecord } from '../../../engine/region/transaction-rows.js';
+import { decodeLock, decodeCommitRecord, type LockRecord } from '../../../engine/store-rows/transaction-rows.js';
 import { type Entry, ENTRY_NORMAL } from '../../../raft/core/index.js';
 import { replayRaftLog } from '../../../raft/log/log-replay.js';
 import { readRegions, type StoredRegion } from './stored-regions.js';

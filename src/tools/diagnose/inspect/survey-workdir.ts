@@ -5,16 +5,16 @@
 
 import { readTimeNote } from '../../../backup/time-notes.js';
 import type { Fs } from '../../../base/env.js';
+import { isCutOffRestore } from '../../../engine/files/cut-off-restore.js';
 import { CURRENT_NAME, LAST_BACKUP_NAME, LAST_CHECKPOINT_NAME } from '../../../engine/files/file-names.js';
+import { freeBytes } from '../../../engine/files/free-bytes.js';
 import { PREPARING, readMode, STANDALONE } from '../../../engine/files/mode-file.js';
 import { settledPath } from '../../../engine/files/settled-path.js';
+import { sumOfStoredBytes } from '../../../engine/files/workdir-files.js';
 import { type CheckOptions, listStrays, mustHoldFiles } from '../../../engine/inspect/check-workdir.js';
 import { type Inspection, openInspection } from '../../../engine/inspect/open-inspection.js';
 import { measureSpace } from '../../../engine/inspect/space-report.js';
-import { sumOfStoredBytes } from '../../../engine/inspect/workdir-files.js';
 import { resolveOptions } from '../../../engine/options.js';
-import { isCutOffRestore } from '../../../engine/recovery/cut-off-restore.js';
-import { freeBytes } from '../../../engine/write/free-bytes.js';
 import { reserveFor, storedBytes } from '../../../engine/write/reserve.js';
 import { trackedFilesIn } from '../../../env/git-files.js';
 import { createNodeEnv } from '../../../env/node-env.js';

@@ -7,6 +7,8 @@ import { familyOf } from '../../../base/arguments/families.js';
 import type { Env } from '../../../base/env.js';
 import { aborted } from '../../../base/time/aborted.js';
 import { runSliced, type SliceOptions } from '../../../base/time/sliced-work.js';
+import type { SegmentReport } from '../../../engine/compaction/gc-picker.js';
+import { FILE_MISSING, type Finding } from '../../../engine/corruption/findings.js';
 import { MODE_NAME } from '../../../engine/files/file-names.js';
 import { hasMode, hasRaftLog } from '../../../engine/files/mode-file.js';
 import {
@@ -14,7 +16,6 @@ import {
   type CheckOptions,
   type CheckReport,
 } from '../../../engine/inspect/check-workdir.js';
-import { FILE_MISSING, type Finding } from '../../../engine/inspect/findings.js';
 import {
   checkManifest as checkManifestOf,
   dumpManifest as dumpManifestOf,
@@ -51,10 +52,9 @@ import {
 import { type KeyIds, keyIdsOf, workdirStats } from '../../../engine/inspect/workdir-stats.js';
 import { encodeKey } from '../../../engine/key.js';
 import { type FamilyName, resolveOptions } from '../../../engine/options.js';
-import type { History } from '../../../engine/read/snapshot.js';
+import type { History } from '../../../engine/read-state/snapshot.js';
+import { sumOfBytes } from '../../../engine/sst/table-meta.js';
 import type { WorkdirStats } from '../../../engine/stats.js';
-import { sumOfBytes } from '../../../engine/table-meta.js';
-import type { SegmentReport } from '../../../engine/vlog/gc-picker.js';
 import { createNodeEnv } from '../../../env/node-env.js';
 
 /** Returns the real environment, which preserves access times. */

@@ -1,7 +1,7 @@
 /** The gateway on an embedded database with all its commands, on a simulated machine. */
 
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { DeadRanges } from '../../../../src/engine/read/dead-ranges.js';
+import { DeadRanges } from '../../../../src/engine/read-state/dead-ranges.js';
 import { DATA_COMMANDS } from '../../../../src/redis/commands/data-commands.js';
 import { GatewayConfig } from '../../../../src/redis/config.js';
 import { Gateway } from '../../../../src/redis/gateway.js';

@@ -8,7 +8,7 @@ import { RegionReader } from '../../../../src/cluster/raftstore/read/region-read
 import { Store } from '../../../../src/cluster/raftstore/store.js';
 import { DeduplicationTable } from '../../../../src/cluster/raftstore/write/deduplication.js';
 import { Proposals } from '../../../../src/cluster/raftstore/write/proposals.js';
-import { Core } from '../../../../src/engine/core.js';
+import { Core } from '../../../../src/engine/core/core.js';
 import { Db } from '../../../../src/engine/db.js';
 import { RaftLog as CoreLog } from '../../../../src/raft/core/log.js';
 import { RaftLogStore } from '../../../../src/raft/log/raft-log-store.js';
