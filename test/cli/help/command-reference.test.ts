@@ -3,20 +3,63 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { EXIT_STATUS } from '../../../src/cli/command/exit-status.js';
 import { ROOT } from '../../commands/support/spawn.js';
 
+interface Flag {
+  readonly name: string;
+  readonly env?: string;
+  readonly hidden?: boolean;
+}
+
 const read = (file: string): string => readFileSync(join(ROOT, file), 'utf8');
 const { commands } = JSON.parse(read('oclif.manifest.json')) as {
-  commands: Record<string, { id: string; hidden?: boolean; examples?: string[]; flags: object }>;
+  commands: Record<string, { id: string; hidden?: boolean; examples?: string[]; flags: Record<string, Flag> }>;
 };
+const nameIn = (row: string): string | undefined => /--(?:\[no-\])?([\w-]+)/.exec(row)?.[1];
 
 it('docs/reference/commands.md is what the build generates from the manifest', async () => {
   const { commandReference, REFERENCE_FILE } = (await import(
     pathToFileURL(join(ROOT, 'scripts/build/command-reference.mjs')).href
   )) as { commandReference: (root: string) => string; REFERENCE_FILE: string };
   expect(read(REFERENCE_FILE), 'run npm run build').toBe(commandReference(ROOT));
+});
+
+describe('the flags in docs/reference/commands.md', () => {
+  const page = read('docs/reference/commands.md');
+  const sections = new Map(
+    page.split(/^#+ /m).map((text) => [text.slice(0, text.indexOf('\n')).toLowerCase().replaceAll(' ', '-'), text]),
+  );
+  const rowsOf = (text = ''): string[] => text.match(/^\| `-.*$/gm) ?? [];
+
+  /** Returns the rows that a reader finds for a command: its own, the global ones, and those that it links to. */
+  function rowsFor(id: string): string[] {
+    const section = sections.get(`nokv-${id.replaceAll(':', '-')}`) ?? '';
+    const linked = [...section.matchAll(/^- .*\(#([\w-]+)\): (.*)$/gm)].flatMap(([, anchor = '', names = '']) =>
+      rowsOf(sections.get(anchor)).filter((row) => names.includes(`\`--${nameIn(row)}\``)),
+    );
+    return [...rowsOf(section), ...rowsOf(sections.get('global-flags')), ...linked];
+  }
+
+  it('are each described once', () => {
+    const rows = rowsOf(page);
+    expect(rows.length).toBeGreaterThan(100);
+    expect(rows.filter((row, i) => rows.indexOf(row) !== i)).toEqual([]);
+  });
+
+  it('can all be reached from their command, with their own variable', () => {
+    const missing = Object.values(commands)
+      .filter(({ hidden }) => hidden !== true)
+      .flatMap(({ id, flags }) => {
+        const rows = rowsFor(id);
+        return Object.values(flags)
+          .filter(({ hidden }) => hidden !== true)
+          .filter(({ name, env = '' }) => !rows.some((row) => nameIn(row) === name && row.includes(env)))
+          .map(({ name }) => `${id} --${name}`);
+      });
+    expect(missing).toEqual([]);
+  });
 });
 
 it('every top-level command belongs to exactly one group of the help', () => {
