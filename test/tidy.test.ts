@@ -294,9 +294,10 @@ describe('docs', () => {
     expect(headings.map((match) => match[1]).sort()).toEqual([...known].sort());
   });
 
-  it('every page that a comment names exists', () => {
+  it('every page that a comment or a page names exists', () => {
     const missing: string[] = [];
-    for (const [file, text] of TEXTS) {
+    const pages = ['README.md', ...filesBelow('docs', /\.md$/)].map((page) => [page, read(page)] as const);
+    for (const [file, text] of [...TEXTS, ...pages]) {
       for (const [page] of text.matchAll(/\bdocs\/[\w/-]+\.md\b/g)) {
         if (!existsSync(join(ROOT, page))) missing.push(`${file} names ${page}`);
       }

@@ -21,6 +21,9 @@ export const PAGES: readonly string[] = [
     .map((name) => `docs/${name.replaceAll('\\', '/')}`),
 ];
 
+/** The pages that the package ships. The design pages and the guide for contributors stay in the repository. */
+export const USER_PAGES = PAGES.filter((page) => !/^(CONTRIBUTING|docs\/internals\/)/.test(page));
+
 export const read = (page: string): string => readFileSync(join(ROOT, page), 'utf8');
 
 /**

@@ -112,8 +112,10 @@ describe('every page', () => {
   it('is listed in the table of contents', () => {
     const linksOf = (index: string): string[] =>
       Array.from(read(index).matchAll(/\]\(([\w./-]+)\)/g), ([, path = '']) => join(dirname(index), path));
-    const listed = ['docs/README.md', 'docs/internals/formats/README.md'].flatMap(linksOf);
-    const missing = PAGES.filter((page) => /^docs\/(?!README)/.test(page) && !listed.includes(join(page)));
+    const listed = ['docs/README.md', 'docs/internals/README.md', 'docs/internals/formats/README.md'].flatMap(linksOf);
+    const missing = PAGES.filter(
+      (page) => /^docs\/(?!(internals\/)?README)/.test(page) && !listed.includes(join(page)),
+    );
     expect(missing).toEqual([]);
   });
 });

@@ -65,7 +65,8 @@ describe('the picture of the layers', () => {
 });
 
 describe('every design page', () => {
-  const pages = PAGES.filter((page) => /^docs\/internals\/[^/]+$/.test(page));
+  // The table of contents and the glossary describe no design.
+  const pages = PAGES.filter((page) => /^docs\/internals\/(?!README|glossary)[^/]+$/.test(page));
 
   it('has a picture before its first section', () => {
     expect(pages).toContain('docs/internals/architecture.md');

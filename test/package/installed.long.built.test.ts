@@ -7,6 +7,7 @@ import { existsSync, readdirSync, readFileSync, renameSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { outputOf, ROOT, runAsync, runNode } from '../commands/support/spawn.js';
+import { USER_PAGES } from '../docs/markdown.js';
 import { V8_FLAGS } from '../support/v8-flags.js';
 import { packedFiles, Project } from './project.js';
 import { TYPED_PROGRAM } from './typed-program.js';
@@ -77,6 +78,13 @@ describe('the package', () => {
         name,
       ).toEqual(map.sources.map(() => 'string'));
     }
+  });
+
+  it("has the users' pages, and no design page", () => {
+    const pages = readdirSync(project.installed, { recursive: true, encoding: 'utf8' })
+      .map((name) => name.replaceAll('\\', '/'))
+      .filter((name) => /^(docs\/.*|[^/]*)\.md$/.test(name));
+    expect(pages.sort()).toEqual([...USER_PAGES].sort());
   });
 
   it('has every page that a link leads to', () => {

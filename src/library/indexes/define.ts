@@ -112,7 +112,7 @@ async function inspect(
     if (definition.isAdopting || !hasPlainRows) return { definition, isStored: true };
     throw refusal(
       'a plain handle has written rows to it since it was defined',
-      'Stop the program that still calls collection with this name. Then save and delete its rows, as docs/internals/indexes.md describes',
+      'Stop the program that still calls collection with this name. Then save and delete its rows, as docs/guides/indexes.md describes',
     );
   }
   if (hasPlainRows && !mayAdopt) {
