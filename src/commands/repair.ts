@@ -9,7 +9,6 @@ import { FINDING_INDENT } from '../cli/reports/findings-text.js';
 import { markReporter } from '../cli/reports/marked-indexes.js';
 import { salvageError, salvageLines } from '../cli/reports/salvage-text.js';
 import { type RepairReport, repairWorkdir } from '../library/embedded/salvage.js';
-import { hasNewLayout } from '../redis/backend/embedded/new-layouts.js';
 
 export default class Repair extends BaseCommand<typeof Repair> {
   static override summary = 'Copy the readable rows of a corrupt database to a new one.';
@@ -50,7 +49,6 @@ export default class Repair extends BaseCommand<typeof Repair> {
     const report = await this.withProgress({ label: 'Repairing', format }, (onProgress) =>
       repairWorkdir(workdir, out, {
         keepDoubtful,
-        hasNewLayout,
         signal: this.signal,
         onProgress,
         onMarked,

@@ -11,10 +11,9 @@ interface Report {
 export default class Upgrade extends BaseCommand<typeof Upgrade> {
   static override summary = 'Upgrade a workdir to the newest disk format.';
   static override description =
-    'A workdir keeps its format, so that the release that created it can still open it, until you run this command or a write ' +
-    'needs a newer format. Format 5 turns compression on for new files. The upgrade rewrites only the manifest; ' +
-    '`nokv compact --rewrite` then compresses the existing data. The upgrade cannot be ' +
-    'undone: older releases refuse the workdir afterwards. Exits with status 5 if another process has the workdir open.';
+    'Every open for writing raises an older workdir to the newest format, and this command does it ahead of time. ' +
+    'The upgrade rewrites only the manifest; `nokv compact --rewrite` then compresses the existing data. It cannot be ' +
+    'undone: releases that lack the format refuse the workdir afterwards. Exits with status 5 if another process has the workdir open.';
   static override examples = [
     '<%= config.bin %> upgrade --workdir ./data',
     '<%= config.bin %> upgrade --workdir ./data --json',
@@ -27,7 +26,7 @@ export default class Upgrade extends BaseCommand<typeof Upgrade> {
     const db = await openWorkdir(workdir, options, own);
     try {
       const { tree } = db.parts;
-      const before = tree.formatVersion;
+      const before = tree.formatAtOpen;
       await tree.upgradeFormat();
       const format = tree.formatVersion;
       this.log(

@@ -93,7 +93,6 @@ export class WriteSide {
       logs: core,
       history: core.history,
       names: core.tree.names,
-      format: core.format,
       onRangeDelete: () => background.watchRangeDeletes(),
       onVisible: (memtable) => background.onWrite(memtable),
       delayMs: (bytes) => background.delayMs(bytes),

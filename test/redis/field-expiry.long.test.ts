@@ -27,17 +27,15 @@ interface Stage {
   readonly backend: Backend;
   readonly settled: <T>(work: Promise<T>) => Promise<T>;
   readonly pass: (ms: number) => Promise<unknown>;
-  readonly useOldFormat: () => void;
 }
 
 async function workdir(): Promise<Stage> {
-  const { env, db, backend } = await serve();
+  const { env, backend } = await serve();
   return {
     env,
     backend,
     settled: (work) => work,
     pass: (ms) => env.clock.run(ms),
-    useOldFormat: () => Object.defineProperty(db.parts.tree, 'formatVersion', { value: 4 }),
   };
 }
 
@@ -51,7 +49,6 @@ async function cluster(): Promise<Stage> {
     backend: new ClusterBackend(env, reached),
     settled: (work) => world.settled(work),
     pass: (ms) => world.pass(ms),
-    useOldFormat: () => Object.defineProperty(reached.calls, 'clusterVersion', { value: 1 }),
   };
 }
 
@@ -140,22 +137,6 @@ describe.each([
     expect(events()).toEqual(['3 part hexpired', '3 part hexpired', '3 whole hexpired', '3 whole del']);
     expect([await ask('KEYS *'), await ask('HKEYS part')]).toEqual(['array "part"', 'array "a"']);
     expect(await stage.settled(countRows(stage.backend, FIELD_DUE_ROWS))).toBe(0);
-  });
-
-  it('are refused while an older release may read the data', async () => {
-    const stage = await open();
-    const ask = commandsOf(stage);
-    await ask('HSET h a 1');
-    await ask('HSET source a 1');
-    await ask('HEXPIRE source 100 FIELDS 1 a');
-    const raw = askBackend(stage.backend);
-    const payload = (await stage.settled(raw('DUMP', 'source'))) as Buffer;
-    stage.useOldFormat();
-    expect(await ask('HEXPIRE h 100 FIELDS 1 a')).toContain('needs a newer storage format');
-    expect(await stage.settled(raw('RESTORE', 'h', 0, payload, 'REPLACE'))).toEqual({
-      error: expect.stringContaining('needs a newer storage format'),
-    });
-    expect(await ask('HTTL h FIELDS 1 a')).toBe('array -1');
   });
 });
 

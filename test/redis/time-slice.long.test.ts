@@ -3,7 +3,7 @@
  * speed does not matter.
  */
 
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { type Clock, SILENT_LOG } from '../../src/base/env.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
 import { CompiledSelector } from '../../src/redis/acl/rights.js';
@@ -128,16 +128,6 @@ describe('on a cluster', () => {
     gateway.time.stepMs = 20;
     expect([await client.ask('LCS k k LEN'), counts.moved]).toEqual(['1000', 1]);
     expect(await monitor.read()).toContain('"LCS" "k" "k" "LEN"');
-  });
-
-  it('inside a store, a slow command moves at cluster version 1 too', async () => {
-    const { client, counts, calls } = await connect(true, true);
-    vi.spyOn(calls, 'clusterVersion', 'get').mockReturnValue(1);
-    await client.ask(`SET k ${as(2000)}`);
-    gateway.time.stepMs = 2;
-    expect([await client.ask('LCS k k LEN'), counts.moved]).toEqual(['2000', 0]);
-    gateway.time.stepMs = 20;
-    expect([await client.ask('LCS k k LEN'), counts.moved]).toEqual(['2000', 1]);
   });
 
   it('inside a store, a transaction that cannot move ends at the time limit of scripts', async () => {

@@ -139,10 +139,7 @@ export interface ChangeSource {
    * aborted, the promise need not settle.
    */
   fetchLatestMs?(signal: AbortSignal): Promise<number>;
-  /**
-   * The format version of a database. Its changes may have layouts that an older format, as of its last full backup,
-   * does not allow.
-   */
+  /** The format version of a database. A restore refuses changes of a format that is newer than its build. */
   readonly workdirFormat?: number;
   /** Starts to read at the present, and returns that point. */
   begin(signal: AbortSignal): Promise<LogPoint>;

@@ -6,26 +6,17 @@
  *   2  The manifest may name tables made outside: their entry has seqBase, their footer format version 2.
  *   3  Records of logs, blocks of tables and values may have XXH64 as their checksum.
  *   4  Keys may be empty, and range deletes may reach to the end of a column family.
- *   5  Value-log records may be compressed with LZ4, and their pointers then have 16 bytes.
+ *   5  Value-log records may be compressed with LZ4, and their pointers then have 16 bytes. Redis values may
+ *      have chunks or fields that expire, and the workdir may hold the users of its gateway.
  *
  * A change of any format adds one step here, and a golden workdir written by the code before it.
  */
 
 /**
- * The newest version, which new workdirs get; u16 on disk. An existing workdir keeps its own
- * (engine/core/format-gate.ts).
+ * The version that this build writes; u16 on disk. Opening an older workdir for writing raises it to this version
+ * (engine/manifest/manifest-log.ts).
  */
 export const FORMAT_VERSION = 5;
-
-/**
- * The newest version that release 880dfc0 reads. Files get it when that release may still have to open them: the
- * workdirs of a cluster before its version is raised, all Raft logs, and a workdir restored from a backup that does not
- * record its format.
- */
-export const FORMAT_VERSION_COMPATIBLE = 4;
-
-/** The oldest version this build writes. Opening an older workdir for writing raises it to this one. */
-export const FORMAT_VERSION_WRITTEN_MIN = 3;
 
 /** The oldest version this build reads. */
 export const FORMAT_VERSION_MIN = 1;

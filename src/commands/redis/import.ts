@@ -13,13 +13,7 @@ import { openSource } from '../../cli/io/source.js';
 import { StoredSource } from '../../cli/io/stored-source.js';
 import type { RedisStore } from '../../server/redis/redis-store.js';
 import type { AofFiles } from '../../tools/redis-import/aof-files.js';
-import {
-  type Survey,
-  type SurveyOptions,
-  surveyForTarget,
-  surveyRdb,
-  writeRdb,
-} from '../../tools/redis-import/import-rdb.js';
+import { type Survey, type SurveyOptions, surveyRdb, writeRdb } from '../../tools/redis-import/import-rdb.js';
 import {
   aofFilesOf,
   downloadFrom,
@@ -157,13 +151,8 @@ export default class RedisImport extends BaseCommand<typeof RedisImport> {
     const base = this.#aof === undefined ? survey : this.#aof.base;
     if (url === undefined && !flags['base-only']) this.#refuseLoneBase(base);
     const { backend } = (this.#target ??= await openTarget(flags));
-    const checked = await surveyForTarget(backend, source, survey, {
-      ...pass,
-      onProgress: () => undefined,
-      ...this.#listeners(),
-    });
     const counts = await this.#runPhase('Importing', source.bytes, (onProgress) =>
-      writeRdb(backend, source, checked, {
+      writeRdb(backend, source, survey, {
         ...pass,
         onProgress,
         keepsExisting: flags['keep-existing'],

@@ -196,12 +196,8 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
     const progress = await startProgress({ label, format, isQuiet: quiet });
     const poll = setInterval(() => progress.update(files.length), POLL_MS);
     try {
-      const { env, tree } = db.parts;
+      const { env } = db.parts;
       if (env.encryption !== undefined) for (const file of files) refusePlainSource(env.fs, settledFile(env.fs, file));
-      if (tree.formatVersion < FORMAT_REDIS_7_4) {
-        const { refuseNewLayoutsIn } = await import('../../tools/sst/check-layouts.js');
-        await refuseNewLayoutsIn(env, files, signal);
-      }
       const marks = await this.#marks(async () =>
         (await import('../../library/embedded/byte-place.js')).bytePlaceOf(db),
       );

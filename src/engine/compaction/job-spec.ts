@@ -77,8 +77,6 @@ export interface ValueLogTarget {
   readonly identity: string;
   /** No value is moved beyond this size, bytes; what is left stays where it is. */
   readonly bytesMax: number;
-  /** True if the workdir's format allows compressed records. Default false. */
-  readonly allowsCompression?: boolean;
   /** True if values that are not compressed yet are compressed as they move. Default false. */
   readonly compresses?: boolean;
 }

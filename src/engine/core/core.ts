@@ -18,7 +18,7 @@ import type { VersionEdit } from '../manifest/version-edit.js';
 import { ArenaPool } from '../memtable/arena-pool.js';
 import { FIRST_RECORD_AT, LoggedMemtable } from '../memtable/logged-memtable.js';
 import { indexBytesFor, Memtable } from '../memtable/memtable.js';
-import type { Options } from '../options.js';
+import { compressionOf, type Options } from '../options.js';
 import { SnapshotRegistry } from '../read-state/snapshot.js';
 import type { ReplayedSegment } from '../replay/wal-recovery.js';
 import type { TableCache } from '../sst/table-cache.js';
@@ -28,7 +28,6 @@ import { VALUE_LOG_HEADER_BYTES } from '../vlog/format.js';
 import type { ValueLogWriter } from '../vlog/writer.js';
 import type { WalWriter } from '../wal/writer.js';
 import type { FollowerStats } from './backup-log-stats.js';
-import { FormatGate } from './format-gate.js';
 import { FreshSegments } from './fresh-segments.js';
 import type { MemberLink } from './member-link.js';
 import { NextSegment } from './next-segment.js';
@@ -116,7 +115,6 @@ export class Core {
   readonly tableCache: TableCache;
   readonly report: RecoveryReport;
   readonly tailer: Tailer | undefined;
-  readonly format: FormatGate;
   readonly hotKeys: HotKeys;
   readonly valueLog: ActiveValueLog;
   /** The recovered memtables, oldest first. They still have to be flushed. */
@@ -149,11 +147,10 @@ export class Core {
     this.tableCache = parts.tableCache;
     this.report = parts.report;
     this.tailer = parts.tailer;
-    this.format = new FormatGate(parts.tree, parts.options);
     this.hotKeys = new HotKeys(parts.env.clock, parts.options);
     this.lock = parts.lock;
     this.#nextSegment = first ?? new NextSegment(parts.env, parts.tree);
-    const fresh = new FreshSegments(parts.env, parts.tree, this.format);
+    const fresh = new FreshSegments(parts.env, parts.tree, compressionOf(parts.options));
     this.valueLog = new ActiveValueLog(
       {
         createSegment: () => fresh.create(),

@@ -12,25 +12,19 @@ import { ValueLogWriter } from '../vlog/writer.js';
 /** New values go to this bucket; compaction jobs write survivors to higher ones. */
 const FRESH_BUCKET = 0;
 
-/** What the format of the workdir allows now. */
-interface SegmentFormat {
-  readonly allowsCompressedValues: boolean;
-  readonly compression: Compression;
-}
-
 export class FreshSegments {
   readonly #env: Env;
   readonly #tree: Tree;
-  readonly #format: SegmentFormat;
+  readonly #compression: Compression;
   readonly #root: string;
   readonly #directory: string;
   /** True if this process has synced the entries of the bucket's directory and of the root of the value log. */
   #hasDurableDirectory = false;
 
-  constructor(env: Env, tree: Tree, format: SegmentFormat) {
+  constructor(env: Env, tree: Tree, compression: Compression) {
     this.#env = env;
     this.#tree = tree;
-    this.#format = format;
+    this.#compression = compression;
     this.#root = env.fs.join(tree.workdir, VALUE_LOG_DIRECTORY);
     this.#directory = env.fs.join(this.#root, bucketName(FRESH_BUCKET));
   }
@@ -47,10 +41,9 @@ export class FreshSegments {
       bucket: FRESH_BUCKET,
       identity: newIdentity(env.random),
       createdMs: env.clock.nowMs(),
-      allowsCompression: this.#format.allowsCompressedValues,
     };
     const path = tree.segmentPath(fileNumber, FRESH_BUCKET);
-    return ValueLogWriter.create(env.fs, path, header, this.#format.compression === 'lz4');
+    return ValueLogWriter.create(env.fs, path, header, this.#compression === 'lz4');
   }
 
   /**

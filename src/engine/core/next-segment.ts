@@ -15,8 +15,6 @@ import { WalWriter } from '../wal/writer.js';
 
 interface Prepared {
   readonly wal: WalWriter;
-  /** The format version in the header of the segment. */
-  readonly formatVersion: number;
   readonly run: SyncRun;
 }
 
@@ -77,19 +75,14 @@ export class NextSegment {
     await this.#syncing;
   }
 
-  /**
-   * Returns the segment that is ready or being synced, and first creates one if there is none of the right
-   * format. @throws IoError
-   */
+  /** Returns the segment that is ready or being synced, and first creates one if there is none. @throws IoError */
   #current(): Prepared {
-    const { formatVersion } = this.#tree;
-    if (this.#prepared?.formatVersion === formatVersion) return this.#prepared;
-    this.discard();
+    if (this.#prepared !== undefined) return this.#prepared;
     this.#wasAttempted = true;
     const wal = this.#create();
     const run = new SyncRun(this.#syncSteps(wal));
     this.#syncing = Promise.allSettled([this.#syncing, run.done]).then(() => undefined);
-    return (this.#prepared = { wal, formatVersion, run });
+    return (this.#prepared = { wal, run });
   }
 
   #create(): WalWriter {
@@ -97,7 +90,6 @@ export class NextSegment {
     const fileNumber = tree.nextFileNumber();
     return WalWriter.create(env.fs, env.fs.join(tree.workdir, walName(fileNumber)), {
       ...manifestInit(env, fileNumber),
-      formatVersion: tree.formatVersion,
       continues: tree.manifest.syncedPosition(),
     });
   }

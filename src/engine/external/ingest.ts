@@ -40,7 +40,6 @@ import type { CompactionRunner } from '../background/compaction-runner.js';
 import type { PendingIngest } from '../changes/change-history.js';
 import type { ChangeHistory } from '../changes/change-history.js';
 import { type CutSalvage, type RangeCut, type RangeCutter, versionWith, withCut } from '../compaction/range-cut.js';
-import type { FormatGate } from '../core/format-gate.js';
 import { rangesMeet } from '../encoded-ranges.js';
 import { settledFile } from '../files/settled-path.js';
 import type { LoggedMemtable } from '../memtable/logged-memtable.js';
@@ -81,7 +80,7 @@ export interface IngestQueue {
 
 /** The services of the database that an ingest uses. */
 export interface IngestHost {
-  readonly core: { readonly history: ChangeHistory; readonly format: FormatGate };
+  readonly core: { readonly history: ChangeHistory };
   readonly env: Env;
   readonly tree: Tree;
   readonly compaction: Pick<CompactionRunner, 'claims' | 'cutterOf'>;
@@ -140,14 +139,13 @@ export class Ingester {
   }
 
   async #ingestStamped(given: Omit<StampJob, 'kind' | 'directory' | 'target'>): Promise<void> {
-    const { env, tree, core } = this.#host;
+    const { env, tree } = this.#host;
     this.#host.writeQueueOrThrow();
     const fileNumber = tree.reserveFileNumbers(1);
     const target = tree.tablePath(fileNumber);
     const job: StampJob = { ...given, kind: 'stamp', directory: tree.workdir, target };
     try {
       const placed = (await tree.runJob(() => env.executor.run(INGEST_LANE, job))) as PlacedTable;
-      await core.format.untilTableFits(placed.meta);
       await this.#install([placed], fileNumber);
     } catch (error) {
       // If the manifest is latched, the edit may be durable. The next open keeps or removes the table.
@@ -168,7 +166,7 @@ export class Ingester {
       const placed = await placeSources(this.#host, job, undefined);
       let plan: IngestPlan;
       try {
-        await this.#admit(placed);
+        for (const table of placed) checkForeign(this.#host.tree, table);
         plan = await this.#install(placed, firstNumber);
       } catch (error) {
         await this.#abandon(placed);
@@ -212,7 +210,7 @@ export class Ingester {
     let plan: IngestPlan;
     try {
       signal?.throwIfAborted();
-      await this.#admit(placed);
+      for (const table of placed) checkForeign(this.#host.tree, table);
       plan =
         replaced.length === 0
           ? await this.#install(placed, firstNumber)
@@ -230,12 +228,6 @@ export class Ingester {
       seq: plan.lastSeq,
       leftBehind,
     };
-  }
-
-  /** @throws NokvError NOKV_INVALID, FormatError */
-  async #admit(placed: readonly PlacedTable[]): Promise<void> {
-    for (const table of placed) checkForeign(this.#host.tree, table);
-    for (const { meta } of placed) await this.#host.core.format.untilTableFits(meta);
   }
 
   /** If the manifest is latched, the edit may be durable. The tables then stay for the next open to keep or remove. */

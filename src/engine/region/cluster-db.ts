@@ -17,7 +17,6 @@ import { ALL_KEYS } from '../compaction/job-spec.js';
 import type { RangeTable, RangeTablePlan } from '../copy/range-table-job.js';
 import { readRangeTable } from '../copy/range-table.js';
 import type { Core } from '../core/core.js';
-import { FORMAT_COMPRESSED_VALUES } from '../core/format-gate.js';
 import { unreadableFileOf } from '../corruption/bad-sectors.js';
 import { rangesMeet } from '../encoded-ranges.js';
 import { RangeSizes } from '../estimate/range-sizes.js';
@@ -93,14 +92,6 @@ export class ClusterDb {
   /** Cancels the job that `sizes` may have started, so that closing the database need not wait for it. */
   endSampling(): void {
     this.#backfill.cancel();
-  }
-
-  /**
-   * Durably raises the workdir to the format with compressed values. The cluster version must allow it. @throws
-   * IoError, ReadOnlyError
-   */
-  allowCompressedValues(): Promise<void> {
-    return this.#core.tree.requireFormat(FORMAT_COMPRESSED_VALUES, 'cluster version');
   }
 
   /** Takes a snapshot of the current state that evaluates expiry at `wallMs`. The caller must close it. */

@@ -9,7 +9,7 @@ import type { Env, Fs } from '../../base/env.js';
 import { CorruptionError, IoError, NokvError } from '../../base/errors.js';
 import type { Syncable } from '../../base/files/sync-steps.js';
 import { FILE_NUMBER_MAX } from '../../base/limits.js';
-import { FORMAT_VERSION, FORMAT_VERSION_WRITTEN_MIN } from '../../base/record-log/format-version.js';
+import { FORMAT_VERSION } from '../../base/record-log/format-version.js';
 import { DiskReads } from '../async/disk-reads.js';
 import type { BlockCache } from '../cache/block-cache.js';
 import { segmentPath, tableName, valueLogName } from '../files/file-names.js';
@@ -94,6 +94,8 @@ export class Tree {
       }
     },
   };
+  /** The format version that the workdir had when it was opened. */
+  readonly formatAtOpen: number;
   readonly remover: FileRemover;
   /** The bytes that installed edits have moved into and out of each level. */
   readonly traffic: LevelTraffic;
@@ -107,6 +109,7 @@ export class Tree {
     this.#readFiles = gate.over(frugal === undefined ? env.fs : { open: (path) => frugal.lend(path) });
     this.workdir = parts.workdir;
     this.manifest = parts.manifest;
+    this.formatAtOpen = parts.manifest.formatVersion;
     this.remover = new FileRemover(parts.env.fs, parts.env.log);
     this.traffic = new LevelTraffic(parts.env.clock.monotonicMs());
     // The header of a segment cannot be fetched asynchronously, because the file is closed again if its read throws.
@@ -214,42 +217,20 @@ export class Tree {
     return removeValueLog.length;
   }
 
-  /** The format version of new logs and manifests. */
+  /** The format version of the workdir. It is FORMAT_VERSION before any write is accepted. */
   get formatVersion(): number {
-    return Math.max(this.manifest.formatVersion, FORMAT_VERSION_WRITTEN_MIN);
+    return this.manifest.formatVersion;
   }
 
-  /**
-   * Durably raises the format of the workdir to `version`, unless it is that high already. From then on older builds
-   * refuse the workdir. It takes one rewrite of the manifest, and logs the `reason`. @throws (rejects) IoError,
-   * ReadOnlyError
-   */
-  async requireFormat(version: number, reason: string): Promise<void> {
-    const from = await this.#raiseFormat(version);
-    if (from === undefined) return;
-    const fields = { workdir: this.workdir, from, to: version, reason };
-    this.#parts.env.log.write('info', 'workdir format upgraded', fields);
-  }
-
-  /** Raises the workdir to the newest format. @throws the errors of `requireFormat` */
+  /** Raises the format if a full disk has kept the open from doing so. @throws (rejects) IoError, ReadOnlyError */
   async upgradeFormat(): Promise<void> {
-    await this.#raiseFormat(FORMAT_VERSION);
+    if (this.formatVersion < FORMAT_VERSION) await this.renewal.sync();
   }
 
-  /** Resolves to the earlier format if this call has raised it. */
-  async #raiseFormat(version: number): Promise<number | undefined> {
-    const { manifest } = this;
-    while (manifest.formatVersion < version && manifest.rewritten !== undefined) await manifest.rewritten;
-    const from = manifest.formatVersion;
-    if (from >= version) return undefined;
-    await this.#rewrite(version, () => this.checkManifest());
-    return from;
-  }
-
-  /** Replaces a corrupt manifest or CURRENT by new files, written from memory. @throws the errors of `requireFormat` */
+  /** Replaces a corrupt manifest or CURRENT by new files, written from memory. @throws IoError, ReadOnlyError */
   async rewriteManifest(): Promise<void> {
     while (this.manifest.rewritten !== undefined) await this.manifest.rewritten;
-    await this.#rewrite(this.formatVersion);
+    await this.#rewrite();
   }
 
   /**
@@ -454,13 +435,13 @@ export class Tree {
   }
 
   #renew(): Promise<void> {
-    return this.#rewrite(this.formatVersion, () => this.checkManifest());
+    return this.#rewrite(() => this.checkManifest());
   }
 
-  #rewrite(formatVersion: number, beforeSwap?: () => void): Promise<void> {
+  #rewrite(beforeSwap?: () => void): Promise<void> {
     const { env } = this.#parts;
     const { identity } = this.manifest;
-    const init = { ...manifestInit(env, this.nextFileNumber()), identity, formatVersion };
+    const init = { ...manifestInit(env, this.nextFileNumber()), identity };
     return this.manifest.rewrite(init, env.clock.nowMs(), beforeSwap);
   }
 

@@ -32,9 +32,7 @@ import { CorruptionError, FormatError } from '../../base/errors.js';
 import { hexOf } from '../../base/record-log/record-log.js';
 
 const VALUE_LOG_MAGIC = 'NOKVVLG1'; // on disk, frozen
-/** Version 2 allows checksums other than CRC-32. Builds that write version 1 ignore the checksum type. */
-const VALUE_LOG_FORMAT = 2;
-/** Version 3 allows compressed records. Older builds ignore the codec byte, so they must refuse the whole segment. */
+/** The version of new segments. Version 2 added checksums other than CRC-32, and version 3 compressed records. */
 export const VALUE_LOG_FORMAT_COMPRESSED = 3;
 export const VALUE_LOG_HEADER_BYTES = 64; // on disk, frozen
 export const VALUE_RECORD_HEADER_BYTES = 28; // on disk, frozen
@@ -46,21 +44,20 @@ export interface ValueLogHeaderInit {
   /** 16 hexadecimal digits. */
   readonly identity: string;
   readonly createdMs: number;
-  /** True if the segment may hold compressed records, which requires workdir format 5. Default false. */
-  readonly allowsCompression?: boolean | undefined;
 }
 
 export interface ValueLogHeader extends ValueLogHeaderInit {
   /** The checksum type of the records (base/bytes/checksum.ts). */
   readonly checksumType: number;
+  /** False for a segment of version 1 or 2, which holds no compressed records. */
+  readonly allowsCompression: boolean;
 }
 
-export function encodeValueLogHeader(header: ValueLogHeader): Uint8Array {
+export function encodeValueLogHeader(header: Omit<ValueLogHeader, 'allowsCompression'>): Uint8Array {
   const bytes = new Uint8Array(VALUE_LOG_HEADER_BYTES);
   const view = viewOf(bytes);
   for (let i = 0; i < 8; i++) bytes[i] = VALUE_LOG_MAGIC.charCodeAt(i);
-  const version = header.allowsCompression === true ? VALUE_LOG_FORMAT_COMPRESSED : VALUE_LOG_FORMAT;
-  view.setUint16(8, version, true);
+  view.setUint16(8, VALUE_LOG_FORMAT_COMPRESSED, true);
   bytes[10] = header.checksumType;
   view.setUint32(12, header.bucket, true);
   putU64(view, 16, header.fileNumber);

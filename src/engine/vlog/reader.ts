@@ -314,7 +314,7 @@ export function checkRecord(
     throw new CorruptionError('value pointer does not fit its record', { file, offset: start });
   }
   if (!isCompressedRecord(bytes, base)) return;
-  const isKnown = bytes[base + RECORD_CODEC_AT] === CODEC_LZ4 && segment.header.allowsCompression === true;
+  const isKnown = bytes[base + RECORD_CODEC_AT] === CODEC_LZ4 && segment.header.allowsCompression;
   if (!isKnown || recordValueLength(bytes, base) < 0) throw malformedValue(segment, start);
 }
 

@@ -1,7 +1,6 @@
 /**
- * Moves the write queue on to new files: the WAL segment of the next memtable, the next value-log segment, and a
- * manifest of a newer format. Each needs syncs. A write pauses for them in the queue of waiters, and a flush awaits
- * them.
+ * Moves the write queue on to new files: the WAL segment of the next memtable, and the next value-log segment. Each
+ * needs syncs. A write pauses for them in the queue of waiters, and a flush awaits them.
  */
 
 import type { SyncRun, SyncSteps } from '../../base/files/sync-steps.js';
@@ -194,17 +193,6 @@ export class Rotator {
 
   #pausesForNextLog(): boolean {
     return !this.mayBlock && this.#pausesFor(this.#host.logs.untilNextLog());
-  }
-
-  /**
-   * Returns true if the write has to wait for `raised`. @throws IoError, ReadOnlyError if it may block instead, and
-   * that fails
-   */
-  pausesForFormat(raised: Promise<void> | undefined): boolean {
-    if (raised === undefined || !this.mayBlock) return this.#pausesFor(raised);
-    raised.catch(() => undefined);
-    this.#host.format.raiseBlocking();
-    return false;
   }
 
   /** Returns true if there are `syncs`, for which the write that is being placed then waits. */

@@ -35,24 +35,17 @@ export interface ClusterFlags {
 
 /** @throws what `connect` throws; IoError for a file that cannot be read */
 export async function connectTo(place: ClusterFlags): Promise<ClusterClient> {
-  return (await connectWithVersion(place)).client;
+  return (await connectWithCalls(place)).client;
 }
 
-/**
- * Like `connectTo`. `version` returns the cluster version, as the nodes have last reported it. `calls` is the client's
- * routing layer.
- */
-export async function connectWithVersion(
+/** Like `connectTo`, but also returns the client's routing layer. */
+export async function connectWithCalls(
   place: ClusterFlags,
-): Promise<{ client: ClusterClient; version: () => number; calls: ReachedCluster['calls'] }> {
+): Promise<{ client: ClusterClient; calls: ReachedCluster['calls'] }> {
   // This avoids `connect`, whose module loads the encodings and would slow the start of a command.
   const env = createNodeEnv();
   const { calls, nodes } = await reachCluster(env, place.cluster ?? '', credentialsOf(place));
-  return {
-    client: new ClusterClient(env, calls, nodes),
-    version: () => calls.clusterVersion,
-    calls,
-  };
+  return { client: new ClusterClient(env, calls, nodes), calls };
 }
 
 /** Connects, passes the connection to `work`, and closes it. @throws as `connectTo`; the errors of `work` */

@@ -14,10 +14,8 @@ import { isStrayName } from '../../base/files/stray-names.js';
 import { runOffThread } from '../../base/files/sync-steps.js';
 import type { UserRange } from '../../base/key-range.js';
 import { MIB } from '../../base/limits.js';
-import { FORMAT_VERSION_COMPATIBLE } from '../../base/record-log/format-version.js';
 import { corruptionHint } from '../../cluster/raftstore/repair/corruption-hint.js';
 import type { Core } from '../../engine/core/core.js';
-import { FORMAT_REDIS_7_4 } from '../../engine/core/format-gate.js';
 import { withBadSectors } from '../../engine/corruption/bad-sectors.js';
 import type { Finding } from '../../engine/corruption/findings.js';
 import { Db } from '../../engine/db.js';
@@ -72,10 +70,6 @@ export interface RepairOptions {
    * lost.
    */
   readonly onMarked?: (marked: MarkedIndexes) => void;
-  /**
-   * Recognizes the Redis values that need format 5. A workdir that has lost its manifest shows its format only by them.
-   */
-  readonly hasNewLayout?: (value: Uint8Array) => boolean;
 }
 
 const PAGE_ROWS = 256;
@@ -113,8 +107,7 @@ function systemRow(salvage: Salvage, key: Uint8Array): SalvagedRow[] {
 }
 
 /**
- * Writes the readable rows into a new database at `out`. It has the format of the corrupt workdir, so that a repair
- * does not prevent a rollback, but at least FORMAT_VERSION_COMPATIBLE and the format that its rows need.
+ * Writes the readable rows into a new database at `out`.
  *
  * The directory is filled as in a restore. It stays locked until a failure has been cleaned up, and becomes a database
  * only at the end.
@@ -124,14 +117,14 @@ export async function repairWorkdir(workdir: string, out: string, options: Repai
   const env = createNodeEnv();
   const lost: UserRange[] = [];
   const onLoss: LossListener = (lower, upper) => void lost.push(...userRangeOf(lower, upper));
-  const { salvage, format, origin, close } = openSalvage(workdir, options.keepDoubtful, onLoss);
+  const { salvage, origin, close } = openSalvage(workdir, options.keepDoubtful, onLoss);
   let marked: readonly MarkedIndexes[] = [];
   try {
     mustBeEmpty(env, out);
     await restoreIntoDirectory(env, out, limitOfWorkdir(env.fs, workdir), async (directory) => {
       const build = env.fs.join(directory, BUILD_DIRECTORY);
       const make = (core: Core): Db => new Db(env, core.workdir, core.options, core);
-      const db = await openFor(env, build, { errorIfExists: true, durability: 'os' }, make, [STANDALONE], format);
+      const db = await openFor(env, build, { errorIfExists: true, durability: 'os' }, make);
       try {
         await writeRows(salvage, db, options);
         marked = await markLosses(db, salvage, lost);
@@ -152,13 +145,9 @@ export async function repairWorkdir(workdir: string, out: string, options: Repai
   }
 }
 
-async function writeRows(salvage: Salvage, db: Db, { signal, onProgress, hasNewLayout }: RepairOptions): Promise<void> {
-  const write = async (page: readonly SalvagedRow[], columnFamily: FamilyName): Promise<void> => {
-    if (page.some(({ value }) => hasNewLayout?.(value) === true)) {
-      await db.parts.tree.requireFormat(FORMAT_REDIS_7_4, 'a Redis layout');
-    }
-    return db.batch(page.map((row) => putOf(row, columnFamily)));
-  };
+async function writeRows(salvage: Salvage, db: Db, { signal, onProgress }: RepairOptions): Promise<void> {
+  const write = (page: readonly SalvagedRow[], columnFamily: FamilyName): Promise<void> =>
+    db.batch(page.map((row) => putOf(row, columnFamily)));
   for (const family of DATA_FAMILIES) {
     const rows = salvage.read(rangeOf(family, {}));
     for (const page of pagesOf(rows, Infinity)) {
@@ -169,10 +158,7 @@ async function writeRows(salvage: Salvage, db: Db, { signal, onProgress, hasNewL
   }
   for (const row of systemRow(salvage, REDIS_EMPTY_KEY)) await write([row], SYSTEM_FAMILY);
   // Without its users, the gateway of the repaired workdir would give all rights to the default user.
-  for (const row of systemRow(salvage, CATALOG_KEY)) {
-    await db.parts.tree.requireFormat(FORMAT_REDIS_7_4, 'Redis users');
-    await write([row], SYSTEM_FAMILY);
-  }
+  for (const row of systemRow(salvage, CATALOG_KEY)) await write([row], SYSTEM_FAMILY);
 }
 
 /**
@@ -192,7 +178,6 @@ async function markLosses(db: Db, { findings }: Salvage, lost: readonly UserRang
 
 interface OpenSalvage {
   readonly salvage: Salvage;
-  readonly format: number;
   /** The origin of a database that is built from these rows. */
   readonly origin: Origin;
   readonly close: () => void;
@@ -211,9 +196,8 @@ function openSalvage(workdir: string, keepDoubtful: boolean, onLoss?: LossListen
       salvage.close();
       inspection.close();
     };
-    const found = inspection.manifest.header?.formatVersion ?? 0;
     const origin = descendantOf(env, workdir, inspection.manifest.header?.identity);
-    return { salvage, format: Math.max(found, FORMAT_VERSION_COMPATIBLE), origin, close };
+    return { salvage, origin, close };
   } catch (error) {
     inspection.close();
     throw error;

@@ -22,7 +22,6 @@ import { CorruptionError, IoError, NokvError } from '../../base/errors.js';
 import { directorySync } from '../../base/files/sync-steps.js';
 import { writeAgain } from '../../base/files/write-whole.js';
 import { MIB } from '../../base/limits.js';
-import { FORMAT_VERSION_COMPATIBLE } from '../../base/record-log/format-version.js';
 import { RAFT_DIRECTORY, segmentName } from '../../base/record-log/raft-log-files.js';
 import { crashOf } from '../../base/record-log/record-log-tail.js';
 import { createLogFile, RecordLogWriter } from '../../base/record-log/record-log-writer.js';
@@ -595,8 +594,7 @@ export class RaftLogStore {
     const path = this.#pathOf(fileNumber);
     const identity = [random.u32(), random.u32()].map((word) => word.toString(16).padStart(8, '0')).join('');
     this.#openId ||= identity;
-    const formatVersion = FORMAT_VERSION_COMPATIBLE;
-    const init = { fileNumber, identity, formatVersion, bootId: host.bootId, continues };
+    const init = { fileNumber, identity, bootId: host.bootId, continues };
     const file = createLogFile(fs, path, MAGIC_RAFT, init);
     const header = { checksumType: file.checksumType };
     const segment = { fileNumber, path, header, entries: 0, entryBytes: 0 };

@@ -9,13 +9,13 @@ import type { Keyspace } from '../keyspace/keyspace.js';
 import { SYNTAX_ERROR } from '../protocol/error-text.js';
 import { OK, RedisError, type Reply } from '../protocol/reply.js';
 import { check, RdbError } from '../rdb/format.js';
-import { isExpiringField, type Item, itemBytes } from '../rdb/items.js';
+import { type Item, itemBytes } from '../rdb/items.js';
 import { itemsOf, type Payload, requirePayload, sealPayload } from '../rdb/payload.js';
 import { RdbOutput } from '../rdb/rdb-output.js';
 import { storeItems } from '../rdb/store-items.js';
 import { writeValue } from '../rdb/write-value.js';
 import { NameSet } from '../types/table/member-ref.js';
-import { MemberTable, requireFieldExpiry } from '../types/table/member-table.js';
+import { MemberTable } from '../types/table/member-table.js';
 import { GROW, keyCommand, ONE_KEY, READ } from './command-specs.js';
 import { arg, isWord, positionArg, STRING_BYTES_MAX } from './data-arguments.js';
 import { goneAfter } from './expiry-time.js';
@@ -89,7 +89,7 @@ function restore(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const ttl = positionArg(args, 2);
   if (ttl < 0) throw new RedisError('ERR Invalid TTL value, must be >= 0');
   const lastMs = isAbsolute ? ttl : keyspace.nowMs + ttl;
-  const payload = checkedPayload(keyspace, arg(args, 3));
+  const payload = checkedPayload(arg(args, 3));
   const existed = keyspace.delete(key);
   if (ttl > 0 && lastMs <= keyspace.nowMs) {
     if (existed) keyspace.notify(EVENT_GENERIC, 'del', key);
@@ -109,17 +109,17 @@ function restore(keyspace: Keyspace, args: readonly Buffer[]): Reply {
 }
 
 /** Validates the whole payload before anything is written. @throws RedisError */
-function checkedPayload(keyspace: Keyspace, bytes: Buffer): Payload {
+function checkedPayload(bytes: Buffer): Payload {
   const payload = requirePayload(bytes);
   try {
-    checkItems(keyspace, payload);
+    checkItems(payload);
   } catch (error) {
     throw error instanceof RdbError ? new RedisError('ERR Bad data format') : error;
   }
   return payload;
 }
 
-function checkItems(keyspace: Keyspace, payload: Payload): void {
+function checkItems(payload: Payload): void {
   const names = new NameSet();
   let count = 0;
   let bytes = 0;
@@ -127,7 +127,6 @@ function checkItems(keyspace: Keyspace, payload: Payload): void {
     if (item.type === 'unsupported') {
       throw new RedisError(`ERR Bad data format: ${item.what} is not supported by nokv`);
     }
-    if (isExpiringField(item)) requireFieldExpiry(keyspace.view);
     bytes += itemBytes(item);
     if (++count > RESTORE_ELEMENTS_MAX || bytes > STRING_BYTES_MAX) throw TOO_LARGE;
     if (item.type !== 'stream' && 'name' in item) check(names.add(item.name), 'a member comes twice');

@@ -86,11 +86,6 @@ export class Collection<Type extends ValueType = CollectionType> {
     return this.#host.view.nowMs;
   }
 
-  /** See View.hasOldFormat. */
-  get hasOldFormat(): boolean {
-    return this.#host.view.hasOldFormat === true;
-  }
-
   /** Rows are fetched from a cluster, so it pays to `prefetch` them. */
   get isRemote(): boolean {
     return this.#host.view.prefetch !== undefined;
@@ -261,7 +256,7 @@ export class Collection<Type extends ValueType = CollectionType> {
   #takeId(): Uint8Array {
     const { view } = this.#host;
     // A workdir has no regions, and the rows of a far collection have shorter keys.
-    const isLocal = view.hints !== undefined && view.hasOldFormat !== true;
+    const isLocal = view.hints !== undefined;
     const beside = isLocal ? (this.#host.finalRow ?? this.#row) : undefined;
     const id = newCollectionId(view.nowMs, () => view.random(), beside);
     view.markUnused?.(elementSpan(id));

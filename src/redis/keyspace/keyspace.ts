@@ -266,7 +266,7 @@ export class Keyspace implements CollectionHost {
     const bytes = old?.read(0, Infinity) ?? EMPTY_BYTES;
     const expiresAt = old?.expiresAt ?? NO_EXPIRY;
     const length = Math.max(bytes.length, minLength);
-    if (length <= PLAIN_BYTES_MAX || this.view.hasOldFormat === true) {
+    if (length <= PLAIN_BYTES_MAX) {
       return new PlainDraft(bytes, length, expiresAt, (value) => this.#setFresh(key, value, expiresAt));
     }
     const draft = this.#chunksIn(key, { bytes: emptyChunkedHead(), expiresAt });

@@ -107,11 +107,9 @@ export class Reaper {
     const span = { start: this.#roundFrom, end: (isFar ? OWNER_ROWS : LOCAL_OWNER_ROWS).end };
     const { keys, next } = await this.#backend.listRows(span, STEP_COLLECTIONS);
     const reaped = await this.#reap(keys);
-    // The stores of an older release refuse to read the family of local owner rows.
-    const hasLocal = isFar && this.#backend.hasOldFormat !== true;
-    this.#roundFrom = next ?? (hasLocal ? LOCAL_OWNER_ROWS.start : undefined);
+    this.#roundFrom = next ?? (isFar ? LOCAL_OWNER_ROWS.start : undefined);
     if (next !== undefined) return this.#isRoundUrgent || reaped > 0;
-    if (hasLocal) return true;
+    if (isFar) return true;
     this.#isRoundUrgent = false;
     this.#nextRoundMs = this.#clock.monotonicMs() + ROUND_PAUSE_MS;
     return false;

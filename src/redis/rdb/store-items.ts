@@ -11,7 +11,7 @@ import type { Group } from '../types/stream/group.js';
 import { addedUpTo } from '../types/stream/progress.js';
 import { type StreamId, streamId } from '../types/stream/stream-id.js';
 import { Stream } from '../types/stream/stream.js';
-import { MemberTable, requireFieldExpiry } from '../types/table/member-table.js';
+import { MemberTable } from '../types/table/member-table.js';
 import { NO_VALUE } from '../types/table/members.js';
 import { SortedSet } from '../types/zset/sorted-set.js';
 import {
@@ -36,7 +36,6 @@ type ItemsOf<Type> = readonly Extract<Item, { type: Type }>[];
 /**
  * Requires one or more items. The key is absent, or holds the items before these. Fields that have expired are left
  * out, so the key may still be absent afterwards.
- * @throws FORMAT_TOO_OLD if a field expires, and the store's format does not allow that
  */
 export function storeItems(keyspace: Keyspace, key: Uint8Array, items: readonly Item[], expiresAt: number): void {
   const first = items[0] as Item;
@@ -44,7 +43,6 @@ export function storeItems(keyspace: Keyspace, key: Uint8Array, items: readonly 
     for (const item of items as ItemsOf<'string'>) storeString(keyspace, key, item, expiresAt);
     return;
   }
-  if (items.some(isExpiringField)) requireFieldExpiry(keyspace.view);
   const collection = keyspace.openOrCreate(key, first.type);
   if (first.type === 'list') storeList(collection, items as ItemsOf<'list'>);
   else if (first.type === 'zset') storeSortedSet(collection, items as ItemsOf<'zset'>);

@@ -125,10 +125,6 @@ export class RecordingView implements WholeView {
     return this.#view.writeRowsMax ?? Infinity;
   }
 
-  get hasOldFormat(): boolean {
-    return this.#view.hasOldFormat === true;
-  }
-
   get hints(): Hint[] | undefined {
     return this.#view.hints;
   }

@@ -3,7 +3,6 @@
 import { SYSTEM_FAMILY } from '../../base/arguments/families.js';
 import { CATALOG_KEY, decodeCatalog, encodeCatalog } from '../../base/auth/catalog-codec.js';
 import { type Catalog, EMPTY_CATALOG } from '../../base/auth/catalog.js';
-import { NokvError } from '../../base/errors.js';
 import { SerialQueue } from '../../base/serial-queue.js';
 import { systemPut } from '../../cluster/raftstore/system-rows.js';
 import { FORMAT_REDIS_7_4 } from '../../engine/core/format-gate.js';
@@ -40,14 +39,6 @@ export class WorkdirUsers implements UserStore {
   async #apply(edit: UserEdit): Promise<void> {
     const after = await edit(this.catalog);
     if (after === this.catalog) return;
-    const format = this.#db.parts.tree.formatVersion;
-    // An earlier release could still open the workdir, and would serve it without its users.
-    if (format < FORMAT_REDIS_7_4) {
-      throw new NokvError('NOKV_REFUSED', `Cannot store users: the workdir has format ${format}`, {
-        hint: 'Stop the gateway, and run "nokv upgrade --workdir"',
-        retryable: false,
-      });
-    }
     await this.#db.commit([systemPut(CATALOG_KEY, encodeCatalog(after))], 'disk');
     this.catalog = after;
     this.onChange?.();

@@ -1,23 +1,15 @@
-/**
- * Prevents `nokv import` from replacing other function libraries, and from writing a layout that the store's format
- * does not allow.
- */
+/** Prevents `nokv import` from replacing other function libraries. */
 
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { NokvError } from '../../base/errors.js';
-import { refuseNewLayout } from '../../redis/backend/embedded/new-layouts.js';
 import { LIBRARY_ROWS } from '../../redis/keyspace/row-keys.js';
 import type { RowStore, RowWrite } from '../row-store/row-store.js';
 
 /**
  * @throws (rejects) NokvError NOKV_CONFLICT if one of the writes would replace the store's catalog of function
- * libraries; NOKV_REFUSED for a layout that the store's format does not allow
+ * libraries
  */
-export async function checkRedisRows(
-  store: Pick<RowStore, 'get' | 'hasOldFormat'>,
-  operations: readonly RowWrite[],
-): Promise<void> {
-  if (store.hasOldFormat === true) operations.forEach(refuseNewLayout);
+export async function checkRedisRows(store: Pick<RowStore, 'get'>, operations: readonly RowWrite[]): Promise<void> {
   for (const one of operations) {
     // The key of the catalog is not valid UTF-8, so it never arrives as a string.
     if (one.type === 'put' && typeof one.key !== 'string' && compareArrays(one.key, LIBRARY_ROWS.start) === 0) {

@@ -11,7 +11,7 @@ import { STRING_BYTES_MAX } from '../../redis/commands/data-arguments.js';
 import { DATABASES, rowKeyOf } from '../../redis/keyspace/row-keys.js';
 import { RedisError } from '../../redis/protocol/reply.js';
 import { RdbError } from '../../redis/rdb/format.js';
-import { isExpiringField, itemBytes, type StringItem } from '../../redis/rdb/items.js';
+import { itemBytes, type StringItem } from '../../redis/rdb/items.js';
 import { type KeyStart, RdbFileReader, type RdbRecord } from '../../redis/rdb/read-file.js';
 import { CLUSTER_ITEM_BYTES_MAX } from '../../redis/rdb/store-items.js';
 import { type LoadedLibrary, parseLibrary } from '../../redis/scripting/functions/library.js';
@@ -20,7 +20,6 @@ import { KeyWriter, type OutcomeCounts } from './key-writer.js';
 
 /** A string that is too large for one row of a cluster is written in parts of this size. */
 const STRING_PART_BYTES = MIB;
-const NEEDS_UPGRADE = 'before "nokv upgrade" or "nokv cluster upgrade"';
 
 export interface RdbSource {
   /** The name of the source in messages. */
@@ -57,8 +56,6 @@ export interface Survey {
   readonly isAofBase: boolean;
   readonly libraries: readonly LoadedLibrary[];
   readonly isForCluster: boolean;
-  /** True if some key can be stored only in format 5 or at cluster version 2. */
-  readonly needsNewFormat: boolean;
   /** The ordinals of the keys that cannot be stored, in ascending order and counted from 1. */
   readonly unsupported: readonly number[];
 }
@@ -69,11 +66,9 @@ export async function surveyRdb(source: RdbSource, options: SurveyOptions): Prom
   const libraries: LoadedLibrary[] = [];
   const loader = new ImportLoader();
   const { isForCluster } = options;
-  let needsNewFormat = false;
   const { version, offset, isAofBase } = await readPass(source, options, (record, start, position) => {
     if (record.type === 'extra') options.onExtra(`${record.what}: modules are not supported`);
     if (record.type === 'library') libraries.push(...loadLibrary(loader, record.text, options));
-    needsNewFormat ||= newLayoutOf(record, isForCluster) !== undefined;
     const problem = problemOf(record, isForCluster);
     if (problem === undefined || start === undefined || unsupported.at(-1) === position) return;
     unsupported.push(position);
@@ -85,39 +80,8 @@ export async function surveyRdb(source: RdbSource, options: SurveyOptions): Prom
     isAofBase,
     libraries,
     isForCluster,
-    needsNewFormat,
     unsupported,
   };
-}
-
-/**
- * Adds the keys that need a new layout to the unsupported keys, if the format of the target does not allow it. This is
- * a pass of its own, because the target of a file is opened only after the survey. @throws as `surveyRdb`; the errors
- * of the backend
- */
-export async function surveyForTarget(
-  backend: Backend,
-  source: RdbSource,
-  survey: Survey,
-  options: PassOptions & Pick<SurveyOptions, 'onUnsupported'>,
-): Promise<Survey> {
-  if (!survey.needsNewFormat) return survey;
-  if (!(await backend.update([], (view) => view.hasOldFormat === true))) return survey;
-  const unsupported = new Set(survey.unsupported);
-  await readPass(source, options, (record, start, position) => {
-    const what = newLayoutOf(record, survey.isForCluster);
-    if (start === undefined || what === undefined || unsupported.has(position)) return;
-    unsupported.add(position);
-    options.onUnsupported(start, `${NEEDS_UPGRADE}, ${what}`);
-  });
-  return { ...survey, unsupported: [...unsupported].sort((a, b) => a - b) };
-}
-
-/** Describes a record that release 880dfc0 has no layout for. Returns undefined for any other record. */
-function newLayoutOf(record: RdbRecord, isForCluster: boolean): string | undefined {
-  if (record.type === 'hash' && isExpiringField(record)) return 'a hash whose fields expire';
-  if (record.type !== 'string' || !needsChunks(record, isForCluster)) return undefined;
-  return `a string of ${record.value.length} bytes on a cluster`;
 }
 
 function needsChunks({ value }: StringItem, isForCluster: boolean): boolean {

@@ -3,7 +3,6 @@
 import { REPLICATED_SYSTEM_FAMILY } from '../../base/arguments/families.js';
 import type { DeleteOptions, PutOptions } from '../../base/arguments/types.js';
 import { SerialQueue } from '../../base/serial-queue.js';
-import { CLUSTER_VERSION_MIN, CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../cluster/rpc/messages/cluster-record.js';
 import { WRITE_BYTES_MAX } from '../../cluster/rpc/messages/kv.js';
 import type { StoredRow } from '../../engine/read/row.js';
 import type { ReadOptions, RowRange } from '../../engine/requests.js';
@@ -19,25 +18,16 @@ export class ClusterRows implements RowStore {
   readonly load: RowStore['load'];
   readonly #client: ClusterClient;
   readonly #past: AsOf;
-  readonly #version: () => number;
   readonly #batches = new SerialQueue();
 
   /**
    * Takes ownership of `client`. `run` is a random positive number that distinguishes this import from others. `past`
-   * selects the state that reads see. `version` returns the cluster version. `streams` must use the connections of
-   * `client`.
+   * selects the state that reads see. `streams` must use the connections of `client`.
    */
-  constructor(
-    client: ClusterClient,
-    run: number,
-    past: AsOf = {},
-    version = (): number => CLUSTER_VERSION_MIN,
-    streams?: RegionStreams,
-  ) {
+  constructor(client: ClusterClient, run: number, past: AsOf = {}, streams?: RegionStreams) {
     this.#client = client;
     this.load = streams && ((operations) => streams.write(operations));
     this.#past = past;
-    this.#version = version;
     this.notes = {
       columnFamily: REPLICATED_SYSTEM_FAMILY,
       run,
@@ -49,10 +39,6 @@ export class ClusterRows implements RowStore {
       // There is nothing to flush, because an acknowledged write is already synced.
       flush: () => Promise.resolve(),
     };
-  }
-
-  get hasOldFormat(): boolean {
-    return this.#version() < CLUSTER_VERSION_OF_PROTOCOL_4;
   }
 
   get(key: Uint8Array, options: Pick<ReadOptions, 'columnFamily'> = {}): Promise<StoredRow | undefined> {

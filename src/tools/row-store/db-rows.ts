@@ -40,10 +40,6 @@ export class DbRows implements RowStore {
     };
   }
 
-  get hasOldFormat(): boolean {
-    return this.#db.parts.tree.formatVersion < FORMAT_REDIS_7_4;
-  }
-
   get(key: Uint8Array, options: Pick<ReadOptions, 'columnFamily'> = {}): Promise<StoredRow | undefined> {
     const reader = this.#db.entryReader();
     const value = reader.get(familyOf(options), key, NOW);

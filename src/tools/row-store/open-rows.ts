@@ -66,16 +66,16 @@ export async function openRowsInMemory(place: RowPlace, amongFiles: boolean): Pr
 
 /** Imports the client lazily, so that commands on a workdir do not load it. */
 async function openCluster(place: RowPlace): Promise<RowStore> {
-  const [{ connectWithVersion }, { ClusterRows }, { RegionStreams }] = await Promise.all([
+  const [{ connectWithCalls }, { ClusterRows }, { RegionStreams }] = await Promise.all([
     import('../../library/client/connect-to.js'),
     import('./cluster-rows.js'),
     import('./region-streams.js'),
   ]);
   const run = createNodeEnv().random.u32() + 1;
   const asOf = place['as-of'];
-  const { client, version, calls } = await connectWithVersion(place);
+  const { client, calls } = await connectWithCalls(place);
   const streams = new RegionStreams(calls, new NodeClock());
-  return new ClusterRows(client, run, asOf === undefined ? {} : { asOf }, version, streams);
+  return new ClusterRows(client, run, asOf === undefined ? {} : { asOf }, streams);
 }
 
 /** Returns the limiter for `--rate-limit`. */

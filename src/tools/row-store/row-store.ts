@@ -55,11 +55,6 @@ export interface RowStore {
    */
   readonly batchBytesMax?: number;
 
-  /**
-   * True while the workdir's format or the cluster version allows only the Redis layouts that release 880dfc0 knows.
-   */
-  readonly hasOldFormat?: boolean;
-
   /** Where an import records its progress. Without it, an interrupted import restarts at its first line. */
   readonly notes?: ImportNotes;
 

@@ -86,8 +86,7 @@ export class CollectionCopy {
   constructor({ random }: Pick<Env, 'random'>, calls: UndoCalls, row: Uint8Array, head: FoundValue) {
     this.#calls = calls;
     this.#head = head;
-    const beside = calls.hasOldFormat ? undefined : row;
-    this.#id = newCollectionId(calls.nowMs, () => random.u32() / 2 ** 32, beside);
+    this.#id = newCollectionId(calls.nowMs, () => random.u32() / 2 ** 32, row);
     const key = Buffer.concat([STAGING_ROWS.start, this.#id]);
     this.#staging = {
       family: FAMILY_DEFAULT,

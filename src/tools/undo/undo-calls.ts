@@ -8,7 +8,6 @@ import { KIB } from '../../base/limits.js';
 import { Poller } from '../../base/time/poll.js';
 import { RateLimiter } from '../../base/time/rate-limiter.js';
 import type { Call, Result } from '../../cluster/rpc/messages/calls.js';
-import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../cluster/rpc/messages/cluster-record.js';
 import type { FoundRow, FoundValue, ReadSnapshot, RowOperation, WriteCall } from '../../cluster/rpc/messages/kv.js';
 import { keyAfter } from '../../engine/key-range.js';
 import { isSnapshotUnavailable, resultOf } from '../../library/client/cluster-calls.js';
@@ -61,11 +60,6 @@ export class UndoCalls {
   /** The cluster's wall time in milliseconds, as the latest read has reported it. */
   get nowMs(): number {
     return this.#cluster.calls.clusterMs;
-  }
-
-  /** True while the cluster version allows only the Redis layouts that release 880dfc0 knows. */
-  get hasOldFormat(): boolean {
-    return this.#cluster.calls.clusterVersion < CLUSTER_VERSION_OF_PROTOCOL_4;
   }
 
   /** Yields the rows of a range in non-empty pages. Each request stays within one region (client/scan-in-region.ts). */

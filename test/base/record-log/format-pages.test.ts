@@ -89,7 +89,6 @@ describe('format pages', () => {
       bucket: 0,
       identity: '0123456789abcdef',
       createdMs: 0,
-      allowsCompression: true,
     };
     const writer = ValueLogWriter.create(fs, '/00003.vlog', header, true);
     const key = encodeKey(FAMILY_DEFAULT, 'k');

@@ -9,14 +9,14 @@ import { nokv, ROOT } from '../support/spawn.js';
 
 const base = suiteDirectory();
 
-it('raises the format that other commands keep', () => {
+it('raises the format, which a command that only reads has kept', () => {
   const golden = readFileSync(join(ROOT, 'test/engine/golden/version-3.json'), 'utf8');
   for (const [path, content] of Object.entries(JSON.parse(golden) as Record<string, string>)) {
     mkdirSync(dirname(join(base, path)), { recursive: true });
     writeFileSync(join(base, path), content, 'base64');
   }
   const place = ['--workdir', join(base, WORKDIR)];
-  expect(nokv(['put', 'k', 'v', ...place]).status).toBe(0);
+  expect(nokv(['get', 'key-00', ...place]).status).toBe(0);
   expect(JSON.parse(nokv(['upgrade', '--json', ...place]).stdout)).toMatchObject({
     data: { format_before: 3, format: 5 },
   });

@@ -41,7 +41,7 @@ function copy(fs: Fs, name: string): void {
 }
 
 describe('sst build, ingest and export', () => {
-  it('bring a hash with expiring fields only into a workdir whose format allows it', async () => {
+  it('bring a hash with expiring fields into a workdir of format 4, which they raise', async () => {
     const source = await serve();
     await run(source.backend, 0, 'HSET', 'h', 'a', '1');
     await run(source.backend, 0, 'HEXPIRE', 'h', '100', 'FIELDS', '1', 'a');
@@ -52,9 +52,8 @@ describe('sst build, ingest and export', () => {
     mkdirSync(path('old'));
     for (const name of fs.list(WORKDIR).filter((one) => !one.startsWith('LOCK'))) copy(fs, name);
     const ingest = ['sst', 'ingest', '--workdir', path('old'), ...files];
-    expect(nokv(ingest).stderr).toContain('older storage format');
-    expect(nokv(['upgrade', '--workdir', path('old')]).status).toBe(0);
     expect(nokv(ingest).status).toBe(0);
+    expect(nokv(['upgrade', '--workdir', path('old')]).stdout).toContain('already has the newest format');
   });
 
   it('bring rows into a database and out of it again', () => {

@@ -56,7 +56,10 @@ it('the marker of a backup target, and the record of a workdir', () => {
   const { version: _, ...head } = decodeRecord(bytes, 'record');
   const line = Buffer.from(textOf(bytes).split('\n')[1]!);
   const edit = decodeEdit(line, 0, line.length, 'record', 0);
-  expect(textOf(encodeRecord(head, edit))).toBe(textOf(bytes));
+  // The golden record has version 1, which differs from version 3 only in that number.
+  const lines = textOf(bytes).slice(0, -9).replace('{"version":1,', '{"version":3,');
+  const sum = crc32Of(Buffer.from(lines)).toString(16).padStart(8, '0');
+  expect(textOf(encodeRecord(head, edit))).toBe(`${lines}${sum}\n`);
 });
 
 const CLUSTER_LINES =

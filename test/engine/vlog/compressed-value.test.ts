@@ -17,9 +17,9 @@ const VALUE_AT = 28 + KEY.length;
 const PIECE = 256 * KIB;
 
 /** A segment with one value. */
-function written(value: Uint8Array, allowsCompression = true) {
+function written(value: Uint8Array) {
   const { fs } = createSimEnv(1);
-  const writer = ValueLogWriter.create(fs, '/1', { ...HEADER, allowsCompression }, true);
+  const writer = ValueLogWriter.create(fs, '/1', HEADER, true);
   writer.append(KEY, 0, KEY.length, 1, 1, value, 0, value.length);
   writer.flush();
   const pointer = new Uint8Array(writer.lastPointerSize);
@@ -66,10 +66,6 @@ describe('a value in the value log', () => {
     const out = new LookupResult();
     reader.borrow(pointer, 0, out);
     expect(Buffer.compare(out.bytes.subarray(out.start, out.start + out.length), value)).toBe(0);
-  });
-
-  it('is not compressed in a segment whose header does not allow it', () => {
-    expect(written(valueOf(1000), false).pointer.length).toBe(12);
   });
 
   it.each([

@@ -187,32 +187,9 @@ it('an unawaited flush succeeds although the database is closed at once', async 
   await expect(Promise.all(calls)).resolves.toHaveLength(3);
 });
 
-describe('a write that needs a newer format', () => {
-  it('waits until the new manifest is in force, and later writes stay behind it', async () => {
-    const { db, fs, blocking, finish } = await openSlow({}, diskOfFormat(3));
-    const writes = [db.put('', 'e'), db.put('later', 'l')];
-    await turn();
-    expect([db.parts.tree.formatVersion, db.has('later')]).toEqual([3, false]);
-    finish();
-    await Promise.all([...writes, db.sync()]);
-    expect(db.parts.tree.formatVersion).toBe(4);
-    expect(await rowsIn(fs.crashClone(LOSE_UNSYNCED))).toEqual({ '': 'e', later: 'l' });
-    expect(blocking).toEqual([]);
-  });
-
-  it('fails with nothing written if the manifest cannot be rewritten', async () => {
-    const { db, fs, finish } = await openSlow({}, diskOfFormat(3));
-    finish();
-    fs.injectFault({ op: 'sync', path: 'CURRENT.tmp', errno: 'EIO' });
-    await expect(db.put('', 'e')).rejects.toMatchObject({ code: 'NOKV_IO', outcome: 'none' });
-    await db.put('', 'f');
-    expect(await rowsIn(fs.killClone())).toEqual({ '': 'f' });
-  });
-});
-
 describe('when the thread exits', () => {
   it('the waiting writes are stored, although no sync completes off the thread', async () => {
-    const { db, fs, exit } = await openSlow({ memtableCount: 8 }, diskOfFormat(3));
+    const { db, fs, exit } = await openSlow({ memtableCount: 8 });
     for (const write of [...putMany(db, 10), db.put('', 'e')]) void write;
     await turn();
     exit();
@@ -244,12 +221,12 @@ describe('when the thread exits', () => {
 });
 
 describe('open', () => {
-  it('makes no blocking sync after a kill or a power loss', async () => {
+  it('makes no blocking sync after a kill or a power loss, or to raise the format', async () => {
     const { db, fs, finish } = await openSlow();
     finish();
     await Promise.all(putMany(db, 4));
-    for (const disk of [fs.killClone(), fs.crashClone(KEEP_UNSYNCED), fs.imageClone({ seed: 1 })]) {
-      const again = await openSlow({ upgradeFormat: true }, disk);
+    for (const disk of [fs.killClone(), fs.crashClone(KEEP_UNSYNCED), fs.imageClone({ seed: 1 }), diskOfFormat(3)]) {
+      const again = await openSlow({}, disk);
       again.finish();
       await again.db.close();
       expect(again.blocking).toEqual([]);

@@ -77,14 +77,6 @@ describe('a string', () => {
     expect(rowOf(store, 'set')).toHaveLength(LARGE.length);
   });
 
-  it('stays a plain row in format 4', async () => {
-    const { db, backend } = await serve();
-    Object.defineProperty(db.parts.tree, 'formatVersion', { value: 4 });
-    await run(backend, 0, 'SETRANGE', 'a', '0', LARGE);
-    await run(backend, 0, 'SETBIT', 'a', '0', '1');
-    expect(await backend.update([], (view) => view.get(bytes('a'))?.bytes.length)).toBe(LARGE.length);
-  });
-
   it('has no rows for zeros, and its head has the documented layout', async () => {
     const store = new MeteredStore();
     store.run('setrange', 'a', 256 * KIB, `ab${'\0'.repeat(9000)}c`);

@@ -4,12 +4,7 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import type { Backend } from '../../../src/redis/backend.js';
 import { FIELD_DUE_ROWS } from '../../../src/redis/keyspace/row-keys.js';
 import { Crc64 } from '../../../src/redis/rdb/crc64.js';
-import {
-  type SurveyOptions,
-  surveyForTarget,
-  surveyRdb,
-  writeRdb,
-} from '../../../src/tools/redis-import/import-rdb.js';
+import { type SurveyOptions, surveyRdb, writeRdb } from '../../../src/tools/redis-import/import-rdb.js';
 import { OneNodeCluster } from '../../redis/backend/cluster/cluster-fixture.js';
 import { killAndServe, serve } from '../../redis/backend/embedded/backend-fixture.js';
 import { countRows } from '../../redis/keyspace/keyspace-fixture.js';
@@ -58,7 +53,7 @@ async function importFile(backend: Backend, file: Buffer, settings: Settings = {
     onExtra: (what) => leftOut.push(what),
     onBadLibrary: (what) => leftOut.push(what),
   };
-  const survey = await surveyForTarget(backend, sourceWith(), await surveyRdb(sourceWith(), options), options);
+  const survey = await surveyRdb(sourceWith(), options);
   const counts = await writeRdb(backend, sourceWith(settings.nearEnd), survey, {
     ...pass,
     keepsExisting,
@@ -137,15 +132,6 @@ describe('an import', () => {
       'Function f already exists',
     );
     expect(await askBackend(backend)('DBSIZE')).toBe(0);
-  });
-
-  it('leaves out a hash with expiring fields if the format of the target is too old', async () => {
-    const { backend, db } = await serve();
-    Object.defineProperty(db.parts.tree, 'formatVersion', { value: 4 });
-    const { leftOut } = await importFile(backend, SMALL);
-    expect(leftOut.at(-1)).toMatch(/^ttl: before "nokv upgrade".* a hash whose fields expire$/);
-    expect(await contentsOf(askBackend(backend))).toEqual({ a: 'string -1 "new"' });
-    expect(await askBackend(backend, 15)('DBSIZE')).toBe(1);
   });
 
   it('writes nothing of a file that is cut, altered or followed by more', async () => {
@@ -249,14 +235,5 @@ describe('a string that is too large for a row of a cluster', () => {
     await ask('RESTORE', 'b', '0', (await ask('DUMP', 'a')) as Buffer);
     expect(((await ask('GET', 'b')) as Buffer).equals(value)).toBe(true);
     expect([await ask('PEXPIRETIME', 'a'), await ask('DBSIZE')]).toEqual([4_000_000_000_000, 2]);
-  });
-
-  it('is left out while the target has an old format', async () => {
-    const { db, backend } = await serve();
-    Object.defineProperty(db.parts.tree, 'formatVersion', { value: 4 });
-    expect(await importFile(backend, file, settings)).toMatchObject({
-      added: 0,
-      leftOut: [expect.stringContaining('cluster upgrade", a string of 17825792 bytes')],
-    });
   });
 });

@@ -83,7 +83,7 @@ describe('an import into a cluster', () => {
     const { calls, nodes } = await reachCluster(env, world.addresses);
     const client = new ClusterClient(env, calls, nodes);
     await client.count();
-    const store = new ClusterRows(client, 1, {}, () => 2, new RegionStreams(calls, env.clock));
+    const store = new ClusterRows(client, 1, {}, new RegionStreams(calls, env.clock));
     async function* input(): AsyncGenerator<Uint8Array, void, void> {
       for (const [i, row] of rows.entries()) {
         if (i === 100) await pause?.();

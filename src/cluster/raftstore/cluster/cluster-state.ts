@@ -14,7 +14,6 @@ import {
   BANNED_STORES_MAX,
   BLANK_RECORD,
   CLUSTER_VERSION_MAX,
-  CLUSTER_VERSION_OF_PROTOCOL_4,
   CLUSTER_VERSION_OF_PROTOCOL_8,
   type ClusterRecord,
   identityText,
@@ -104,20 +103,6 @@ export class ClusterState {
     return this.record.version >= version;
   }
 
-  /**
-   * Raises the format of the workdir as far as the cluster version allows. The node works in either format, so a
-   * failure is only logged, and the next start or change of the record tries again.
-   */
-  async raiseWorkdirFormat(): Promise<void> {
-    if (!this.allows(CLUSTER_VERSION_OF_PROTOCOL_4)) return;
-    try {
-      await this.#db.allowCompressedValues();
-    } catch (error) {
-      if (!(error instanceof NokvError)) throw error;
-      this.#log.write('warn', 'cannot upgrade the workdir format', { message: error.message });
-    }
-  }
-
   /** Runs a change after all earlier ones have ended, so that each builds on what is durable. */
   serialize(change: () => Promise<void>): Promise<void> {
     return this.#changes.run(change);
@@ -186,7 +171,6 @@ export class ClusterState {
     assert(row.record.version >= this.record.version, 'cluster: the version only grows');
     await this.#db.db.commit([storePut(this.#store, row.record.version), recordPut(row)], 'disk');
     this.#row = row;
-    await this.raiseWorkdirFormat();
   }
 }
 

@@ -101,7 +101,6 @@ export async function openStore(
     await db.salvager.start();
     db.lost.load();
     const cluster = new ClusterState(db, env.log, await storeRow(env, db, workdir, options));
-    await cluster.raiseWorkdirFormat();
     if (cluster.store.clusterId === '' && options.clusterId !== '') {
       await cluster.saveStore({ ...cluster.store, clusterId: options.clusterId });
     }

@@ -5,10 +5,7 @@
 import type { Clock, Env, Random } from '../../../base/env.js';
 import { FailureBackoff } from '../../../base/failure-backoff.js';
 import { AMPLE_MEMORY } from '../../../base/memory-size.js';
-import {
-  CLUSTER_VERSION_OF_PROTOCOL_4,
-  CLUSTER_VERSION_OF_PROTOCOL_5,
-} from '../../../cluster/rpc/messages/cluster-record.js';
+import { CLUSTER_VERSION_OF_PROTOCOL_5 } from '../../../cluster/rpc/messages/cluster-record.js';
 import { WaitLines } from '../../../engine/concurrency/wait-lines.js';
 import type { ClusterCalls } from '../../../library/client/cluster-calls.js';
 import type { CursorStore, Lookups } from '../../backend.js';
@@ -77,9 +74,5 @@ export class BatchHost {
   /** True if the leaders can validate a set of keys (key-sets.ts). */
   get hasKeySets(): boolean {
     return this.calls.clusterVersion >= CLUSTER_VERSION_OF_PROTOCOL_5;
-  }
-
-  get hasOldFormat(): boolean {
-    return this.calls.clusterVersion < CLUSTER_VERSION_OF_PROTOCOL_4;
   }
 }

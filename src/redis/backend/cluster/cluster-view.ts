@@ -60,7 +60,6 @@ export interface ViewParts {
    * thus runs a few times instead of a thousand times.
    */
   readonly guesses: number;
-  readonly hasOldFormat?: boolean;
   readonly writeLimits?: WriteLimits;
   /**
    * If set, the run throws OVERSIZED beyond this many row accesses, when it announces more bytes than fit into one log
@@ -80,7 +79,6 @@ export class ClusterView implements KeyspaceView {
   firstMissed: Uint8Array | undefined = undefined;
   readonly #stepsMax: number;
   readonly #limits: WriteLimits;
-  readonly hasOldFormat: boolean;
   readonly cursors: CursorStore;
   readonly snapshot?: () => Snapshot;
   readonly #reads: SnapshotReads;
@@ -102,13 +100,12 @@ export class ClusterView implements KeyspaceView {
 
   /** Each run of a closure gets a new view. */
   constructor(parts: ViewParts) {
-    const { reads, wants, before, cursors, random, guesses, hasOldFormat } = parts;
+    const { reads, wants, before, cursors, random, guesses } = parts;
     if (parts.snapshot !== undefined) this.snapshot = parts.snapshot;
     this.#limits = parts.writeLimits ?? ONE_ENTRY;
     this.writeRowsMax = this.#limits.rows;
     this.#stepsMax = parts.stepsMax ?? Infinity;
     this.sliceMs = parts.stepsMax === undefined ? undefined : SLICE_MS;
-    this.hasOldFormat = hasOldFormat === true;
     this.cursors = cursors;
     this.#reads = reads;
     this.#wants = wants;

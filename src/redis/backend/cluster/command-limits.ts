@@ -44,7 +44,7 @@ export interface WriteLimits {
   readonly tooManyBytes: AbortedError;
 }
 
-/** The limits at cluster version 1, and of a command that also flushes a database. The read set counts towards them. */
+/** The limits of a command that also flushes a database. The read set counts towards them. */
 export const ONE_ENTRY: WriteLimits = {
   rows: WRITE_ROWS_MAX,
   bytes: WRITE_BYTES_MAX,

@@ -27,7 +27,7 @@ import { Changes } from './changes.js';
 import { rowKeyIn } from './cluster-reader.js';
 import { ClusterBackendSnapshot } from './cluster-snapshot.js';
 import { ClusterView, Dependencies } from './cluster-view.js';
-import { checkWrite, ONE_ENTRY } from './command-limits.js';
+import { checkWrite } from './command-limits.js';
 import { ReadAhead } from './read-ahead.js';
 import { type Job, SEVERAL_REGIONS } from './request.js';
 import { Overrun } from './shared-thread.js';
@@ -243,11 +243,8 @@ export class Decision {
     }
     let draws = 0;
     const random = (): number => (job.drawn[draws++] ??= this.#host.random.u32() / 2 ** 32);
-    const { cursors, hasOldFormat } = this.#host;
-    const writeLimits = hasOldFormat ? ONE_ENTRY : this.#host.writeLimits;
-    // At cluster version 1 a worker cannot reserve rows and may starve, so a job moves only to protect a shared thread.
-    const movesEarly = job.move !== undefined && !hasOldFormat;
-    const stepsMax = movesEarly ? this.#host.largeRows : undefined;
+    const { cursors, writeLimits } = this.#host;
+    const stepsMax = job.move === undefined ? undefined : this.#host.largeRows;
     const snapshot = (): Snapshot => this.#snapshotFor(job, wants);
     const view = new ClusterView({
       reads,
@@ -257,12 +254,11 @@ export class Decision {
       random,
       snapshot,
       guesses,
-      hasOldFormat,
       writeLimits,
       stepsMax,
     });
     try {
-      const result = this.#runLimited(job, view, movesEarly);
+      const result = this.#runLimited(job, view);
       checkWrite(view.changes, view.dependencies.rows, writeLimits);
       if (!view.hasMissed) return { job, view, result, error: undefined };
     } catch (error) {
@@ -284,15 +280,14 @@ export class Decision {
    * A job that computes for long moves to a worker thread. Otherwise a slow pattern stops it, and so does the limit of
    * a shared thread.
    */
-  #runLimited(job: Job, view: ClusterView, movesEarly: boolean): unknown {
+  #runLimited(job: Job, view: ClusterView): unknown {
     const { clock, thread } = this.#host;
     const run = (): unknown => job.closure(view);
-    if (movesEarly) return withinSlice(clock, SLICE_MS, OVERSIZED, run);
+    if (job.move !== undefined) return withinSlice(clock, SLICE_MS, OVERSIZED, run);
     try {
       return withMatchBudget(new MatchBudget(), () => (thread ? thread.run(run) : run()));
     } catch (error) {
       if (!(error instanceof Overrun)) throw error;
-      if (job.move !== undefined) throw OVERSIZED;
       throw ++job.overruns < OVERRUNS_MAX ? error : error.verdict;
     }
   }

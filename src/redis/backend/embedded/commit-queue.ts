@@ -9,14 +9,11 @@
 
 import type { Clock } from '../../../base/env.js';
 import type { BatchOperation } from '../../../engine/batch.js';
-import { FORMAT_REDIS_TYPES } from '../../../engine/core/format-gate.js';
 import { nothingWritten } from '../../../engine/core/nothing-written.js';
 import type { Db } from '../../../engine/db.js';
-import { KIND_PUT } from '../../../engine/entry.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM } from '../../../engine/key.js';
 import type { Durability } from '../../../engine/options.js';
-import { isHead } from '../../keyspace/head.js';
-import { databasesIn, exclusiveSpansOf, hasReservedPrefix } from '../../keyspace/row-keys.js';
+import { databasesIn, exclusiveSpansOf } from '../../keyspace/row-keys.js';
 import type { FullDisk } from './full-disk.js';
 import { COUNT_KEY, EMPTY_KEY, encodeCount, expiryBound, type Counts } from './layout.js';
 import { deleteOf, putOf, rangeDeleteOf } from './operations.js';
@@ -101,32 +98,13 @@ export class CommitQueue {
       this.#disk.onCommitted(operations);
       this.#onCommitted(batch, counts);
     };
-    this.#commit(operations, durability).then(onCommitted, (error: unknown) =>
-      this.#disk
-        .recover(error, operations, () => this.#commit(operations, durability))
-        .then(onCommitted, (last: unknown) => this.#failed(last)),
-    );
-  }
-
-  /**
-   * Commits a batch. A workdir of an older format is upgraded only by its first collection or numbered database, so it
-   * stays usable by the older build while it holds only strings of database 0.
-   */
-  #commit(operations: readonly BatchOperation[], durability: Durability): Promise<void> {
-    if (this.#db.parts.tree.formatVersion < FORMAT_REDIS_TYPES && operations.some(isBeyondStrings)) {
-      return this.#raiseFormat().then(() => this.#db.commit(operations, durability));
-    }
-    return this.#db.commit(operations, durability);
-  }
-
-  async #raiseFormat(): Promise<void> {
-    const { parts } = this.#db;
-    try {
-      parts.writeQueueOrThrow('commit');
-      await parts.tree.requireFormat(FORMAT_REDIS_TYPES, 'a Redis collection or numbered database');
-    } catch (error) {
-      throw nothingWritten(error);
-    }
+    this.#db
+      .commit(operations, durability)
+      .then(onCommitted, (error: unknown) =>
+        this.#disk
+          .recover(error, operations, () => this.#db.commit(operations, durability))
+          .then(onCommitted, (last: unknown) => this.#failed(last)),
+      );
   }
 
   #onCommitted(batch: PendingBatch, counts: Counts): void {
@@ -169,9 +147,4 @@ function clearingOf(stored: Db, db: number): BatchOperation[] {
     ...exclusiveSpansOf(db).map(({ start, end }) => rangeDeleteOf(FAMILY_DEFAULT, start, end)),
     ...(db === 0 ? sharedKeysOf(stored) : []).map((key) => deleteOf(FAMILY_DEFAULT, key)),
   ];
-}
-
-function isBeyondStrings({ kind, key, value }: BatchOperation): boolean {
-  if (kind !== KIND_PUT) return false;
-  return isHead(value) || (typeof key !== 'string' && hasReservedPrefix(key, 0, key.length));
 }

@@ -111,10 +111,6 @@ export class EmbeddedView implements KeyspaceView {
     this.#watched = parts.watched;
   }
 
-  get hasOldFormat(): boolean {
-    return this.#db.parts.tree.formatVersion < FORMAT_REDIS_7_4;
-  }
-
   /** Must be called before each closure. */
   begin(nowMs: number): void {
     this.nowMs = nowMs;

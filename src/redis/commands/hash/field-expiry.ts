@@ -5,7 +5,6 @@ import type { KeyCommand } from '../../command.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { RedisError, type Reply } from '../../protocol/reply.js';
 import { FIELD_LAST_MS_MAX } from '../../types/table/field-expiries.js';
-import { requireFieldExpiry } from '../../types/table/member-table.js';
 import { GROW_FAST, keyCommand, ONE_KEY, READ_FAST, WRITE_FAST } from '../command-specs.js';
 import { arg, countArg, isWord, positionArg } from '../data-arguments.js';
 import { conditionOf, isAllowed } from '../expire.js';
@@ -43,7 +42,6 @@ function setter(command: string, unitMs: number, isRelative: boolean): KeyComman
     const condition = conditionOf(arg(args, 3));
     const fields = fieldsArg(args, condition === 0 ? 3 : 4, BAD_EXPIRE_COUNT);
     const isPast = lastMs <= keyspace.nowMs;
-    if (!isPast) requireFieldExpiry(keyspace.view);
     if (isPast) hash.rows?.prefetchDeletes(fields);
     hash.prefetchChanges(() => fields);
     const replies = fields.map((field) => {

@@ -123,7 +123,7 @@ export class Consumers {
   #saveActivity(consumer: OpenConsumer): void {
     const { collection } = this.#rows;
     const { number, seenAt, activeAt } = consumer;
-    const wanted = activeAt === seenAt || collection.hasOldFormat ? undefined : activeAt;
+    const wanted = activeAt === seenAt ? undefined : activeAt;
     if (wanted === consumer.storedActiveAt) return;
     if (wanted === undefined) collection.delete(CONSUMER_ACTIVITY, number);
     else collection.put(CONSUMER_ACTIVITY, number, encodeRecord([wanted + 1]));

@@ -9,11 +9,10 @@
  * Call `save` after changes.
  */
 
-import { NO_EXPIRY, type View } from '../../backend.js';
+import { NO_EXPIRY } from '../../backend.js';
 import { parseInteger } from '../../commands/data-arguments.js';
 import type { Collection } from '../../keyspace/collection.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
-import { RedisError } from '../../protocol/reply.js';
 import type { CollectionKind } from '../collection-kind.js';
 import { FieldExpiries } from './field-expiries.js';
 import { MemberRows, ROWS_PER_MEMBER } from './member-rows.js';
@@ -26,15 +25,6 @@ export const COMPACT_MEMBERS_MAX = 512;
 const COMPACT_BYTES_MAX = 64;
 /** The default of Redis for set-max-listpack-entries. */
 const SMALL_SET_MEMBERS_MAX = 128;
-
-export const FORMAT_TOO_OLD = new RedisError(
-  'ERR hash field expiry needs a newer storage format: run "nokv upgrade" on a workdir, or "nokv cluster upgrade" on a cluster',
-);
-
-/** @throws FORMAT_TOO_OLD unless the store may hold fields with an expiry */
-export function requireFieldExpiry(view: View): void {
-  if (view.hasOldFormat === true) throw FORMAT_TOO_OLD;
-}
 
 export type TableType = 'hash' | 'set';
 export type Entry = readonly [name: Uint8Array, value: Uint8Array];
@@ -115,10 +105,7 @@ export class MemberTable {
     return this.#expiries?.get(name) ?? NO_EXPIRY;
   }
 
-  /**
-   * Sets the expiry of an existing field to a time in the future, or removes it with NO_EXPIRY. See
-   * `requireFieldExpiry`.
-   */
+  /** Sets the expiry of an existing field to a time in the future, or removes it with NO_EXPIRY. */
   setExpiry(name: Uint8Array, expiresAt: number): void {
     if (expiresAt !== NO_EXPIRY) {
       this.#moveToRows();

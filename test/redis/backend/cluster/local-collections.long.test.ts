@@ -8,7 +8,6 @@ import { restoreWith } from '../../../../src/backup/restore/restore-workdir.js';
 import { openTarget } from '../../../../src/backup/target/target.js';
 import { familyOf } from '../../../../src/base/arguments/families.js';
 import { SILENT_LOG } from '../../../../src/base/env.js';
-import { Prng } from '../../../../src/base/prng.js';
 import { openDb } from '../../../../src/engine/db.js';
 import { openInspection } from '../../../../src/engine/inspect/open-inspection.js';
 import { Salvage } from '../../../../src/engine/inspect/salvage.js';
@@ -44,10 +43,9 @@ import { ClusterRows } from '../../../../src/tools/row-store/cluster-rows.js';
 import { DbRows } from '../../../../src/tools/row-store/db-rows.js';
 import { exportedPages } from '../../../../src/tools/row-store/redis-empty-key.js';
 import type { RowSnapshot, RowStore } from '../../../../src/tools/row-store/row-store.js';
-import { SeedHooks } from '../../../../src/tools/sim/hooks.js';
 import { temporaryDirectory } from '../../../env/temp-directory.js';
 import { patch } from '../../../support/patch.js';
-import { SimulatedCluster, startCluster, timesOf } from '../../../support/simulated-cluster.js';
+import { type SimulatedCluster, startCluster, timesOf } from '../../../support/simulated-cluster.js';
 import { ENGINE } from '../../../support/simulated-world.js';
 import { FollowedWorld } from '../../../tools/cluster-backup/followed-world.js';
 import { importChecked } from '../../../tools/import/import-rows.js';
@@ -122,14 +120,14 @@ async function filledCluster(storeIds = [1]) {
 let exportedLines: Promise<string[]> | undefined;
 const clusterExport = () => (exportedLines ??= filledCluster().then(({ exported }) => exported()));
 
-it('are created only at cluster version 2, are hidden from scans, and leave older collections readable', async () => {
-  const world = new SimulatedCluster({ cuts: ['m'], stores: [1], times });
-  world.world.simulation = new SeedHooks({ firstClusterVersion: 1 }, new Prng(1));
-  const { redis, count, admin, reap } = await gatewayOn(await world.start());
+it('are hidden from scans, and leave older collections readable', async () => {
+  const world = await startCluster({ cuts: ['m'], stores: [1], times });
+  const { redis, count, reap } = await gatewayOn(world);
   const owners = async () => [await count(OWNER_ROWS), await count(LOCAL_OWNER_ROWS)];
-  await redis('SADD', 'far', ...MEMBERS);
-  await world.settled(admin.raiseVersion());
-  await world.pass(3000);
+  // A workdir stores its collections as clusters did before cluster version 2.
+  const source = await serve();
+  await run(source.backend, 0, 'SADD', 'far', ...MEMBERS);
+  await world.settled(importInto(new ClusterRows(await world.connect(), 1), await exportOf(new DbRows(source.db))));
   await redis('SADD', 'far', 'more');
   expect(await owners()).toEqual([1, 0]);
   await redis('COPY', 'far', 'far~');
@@ -267,8 +265,7 @@ it('pass through exports of a cluster, of a key range and of a store, and throug
 
   const other = await startCluster({ seed: 2, cuts: ['m'], stores: [1], times });
   const [gateway, client] = [await gatewayOn(other), await other.connect()];
-  const rows = new ClusterRows(client, 1, {}, () => 2);
-  await expect(other.settled(importInto(new ClusterRows(client, 1), lines))).rejects.toThrow('older storage format');
+  const rows = new ClusterRows(client, 1);
   await other.settled(importInto(rows, lines));
   expect(await gateway.exported()).toEqual(lines);
   expect(await other.settled(contentOf(gateway.backend))).toEqual(await expectedContent());

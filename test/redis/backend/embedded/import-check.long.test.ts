@@ -1,4 +1,4 @@
-import { expect, it, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import type { Db } from '../../../../src/engine/db.js';
 import { encodeRow } from '../../../../src/tools/json-lines/row-line.js';
 import { DbRows } from '../../../../src/tools/row-store/db-rows.js';
@@ -39,14 +39,10 @@ it.each([
   ['a hash with expiring fields', ['HSET h a 1', 'HEXPIRE h 100 FIELDS 1 a'], 'HLEN h', '1'],
   ['a chunked string', ['SETBIT h 9000000 1'], 'BITPOS h 1', '9000000'],
   ['a chunked string of zeros', ['SETBIT h 8000000 0'], 'STRLEN h', '1000001'],
-])('%s is refused until the target has a format that allows it', async (_, writes, read, reply) => {
+])('%s survives an export and an import', async (_, writes, read, reply) => {
   const [source, target] = [await serve(), await serve()];
   for (const line of writes) await run(source.backend, 0, ...line.split(' '));
   const lines = Array.from(source.db.scan(), encodeRow);
-  const format = vi.spyOn(target.db.parts.tree, 'formatVersion', 'get').mockReturnValue(4);
-  await expect(importInto(target.db, lines)).rejects.toThrow('older storage format');
-  expect(Array.from(target.db.scan())).toEqual([]);
-  format.mockRestore();
   await importInto(target.db, lines);
   expect(await run((await serveAgain(target)).backend, 0, ...read.split(' '))).toBe(reply);
 });

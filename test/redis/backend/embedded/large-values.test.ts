@@ -35,17 +35,11 @@ describe('LargeValues', () => {
   });
 });
 
-/** In format 4, a string of any length is one row. */
-async function serveFormat4(): Promise<EmbeddedBackend> {
-  const { db, backend } = await serve();
-  Object.defineProperty(db.parts.tree, 'formatVersion', { value: 4 });
-  return backend;
-}
-
 describe('bits of a large value', () => {
   it('are read without reading the value from the disk again', async () => {
-    const backend = await serveFormat4();
-    await run(backend, 'SETBIT', 'bits', String(8 * MIB), '1');
+    const { backend } = await serve();
+    // SET stores a string of any length in one row, as the gateway of 0.4 did for every command.
+    await runCommand(backend, [bytes('SET'), bytes('bits'), Buffer.alloc(MIB + 1).fill(0x80, MIB)]);
     const memory = (): Uint8Array | undefined =>
       backend.update([], (view) => view.get(bytes('bits'))?.bytes) as Uint8Array | undefined;
     const first = memory();
@@ -60,8 +54,8 @@ describe('bits of a large value', () => {
   });
 
   it('are altered in place as long as the value waits for the log', async () => {
-    const backend = await serveFormat4();
-    void run(backend, 'SETBIT', 'bits', String(8 * MIB), '1');
+    const { backend } = await serve();
+    void run(backend, 'SETBIT', 'bits', '400000', '1');
     const alter = (at: number): unknown =>
       backend.update([], (view) => view.alterByte?.(bytes('bits'), at, 0x80, true));
     expect(await Promise.all([alter(5), alter(5), alter(6)])).toEqual([0, 0x80, 0]);
