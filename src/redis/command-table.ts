@@ -3,7 +3,7 @@
  * the statistics of each command. It is an open-addressing hash table that is built once and is at most a quarter full.
  */
 
-import { LatencyHistogram } from '../base/time/latency-histogram.js';
+import { COMMAND_BOUNDS_MS, DurationHistogram } from '../base/time/duration-histogram.js';
 import type { CommandSpec } from './command.js';
 
 const ABOUT_TRANSACTION = ['multi', 'exec', 'discard', 'watch', 'quit', 'reset'];
@@ -45,9 +45,8 @@ export class TableEntry<C extends CommandSpec = CommandSpec> {
   failed = 0;
   /** Refused before they ran: wrong arity, not authenticated. */
   rejected = 0;
-  /** Total execution time in milliseconds, excluding the wait for the disk. */
-  totalMs = 0;
-  readonly latency = new LatencyHistogram();
+  /** The execution times, excluding the wait for the disk. */
+  readonly latency = new DurationHistogram(COMMAND_BOUNDS_MS);
 
   constructor(command: C) {
     this.command = command;
@@ -73,7 +72,6 @@ export class TableEntry<C extends CommandSpec = CommandSpec> {
     this.calls = 0;
     this.failed = 0;
     this.rejected = 0;
-    this.totalMs = 0;
     this.latency.reset();
   }
 }

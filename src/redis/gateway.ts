@@ -307,7 +307,6 @@ export class Gateway implements SessionHost, QuickPathHost {
     if (nowMs - this.#wallReadMs >= WALL_STALE_MS) this.#readWall();
     this.counters.commands++;
     entry.calls++;
-    entry.totalMs += ms;
     entry.latency.record(ms);
     if (entry.mayWrite) this.#isDirty = true;
     const slowMs = this.config.slowlogMicroseconds / 1000;

@@ -4,7 +4,7 @@
  * `monitoring` use these names.
  */
 
-import { LATENCY_BOUNDS_MS } from '../../base/time/latency-histogram.js';
+import { COMMAND_BOUNDS_MS } from '../../base/time/duration-histogram.js';
 import { PACKAGE_VERSION } from '../../base/version.js';
 import {
   at,
@@ -31,7 +31,7 @@ const histogram = (name: string, help: string, source: Source): Metric => {
   return { name: `nokv_${name}_duration_seconds`, type: 'histogram', help, source };
 };
 
-const COMMAND_BOUNDS = { all: LATENCY_BOUNDS_MS, fromMs: 0, toMs: Infinity };
+const COMMAND_BOUNDS = { all: COMMAND_BOUNDS_MS, fromMs: 0, toMs: Infinity };
 
 const WRITES: readonly Metric[] = [
   gauge('uptime_seconds', 'Time since the database was opened.', at('uptime_ms', SECONDS)),

@@ -184,8 +184,8 @@ function cpu({ facts }: Server): Fields {
 function commandStats({ table }: Server): Fields {
   return table.entries
     .filter(({ calls, rejected }) => calls + rejected > 0)
-    .map(({ name, calls, failed, rejected, totalMs }) => {
-      const usec = Math.round(1000 * totalMs);
+    .map(({ name, calls, failed, rejected, latency }) => {
+      const usec = Math.round(1000 * latency.totalMs);
       const each = calls === 0 ? 0 : usec / calls;
       const text =
         `calls=${calls},usec=${usec},usec_per_call=${each.toFixed(2)},` +

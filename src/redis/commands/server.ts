@@ -135,14 +135,14 @@ function histograms({ server: { table } }: Client, args: readonly Buffer[]): Rep
   const entries = args.length === 2 ? table.entries : new Set(asked);
   return new ReplyMap(
     [...entries]
-      .filter((entry) => entry !== undefined && entry.latency.calls > 0)
+      .filter((entry) => entry !== undefined && entry.latency.count > 0)
       .map((entry) => {
         const { name, latency } = entry as (typeof table.entries)[number];
         const histogram = new ReplyMap(latency.cumulative());
         return [
           name,
           new ReplyMap([
-            ['calls', latency.calls],
+            ['calls', latency.count],
             ['histogram_usec', histogram],
           ]),
         ];

@@ -58,10 +58,10 @@ export function gatewayStats(
 ): Readonly<Record<string, unknown>> {
   const perOperation: Record<string, number> = {};
   const latency: Record<string, DurationMetrics> = {};
-  for (const { name, calls, latency: times, totalMs } of table.entries) {
+  for (const { name, calls, latency: times } of table.entries) {
     if (calls === 0) continue;
     perOperation[name.replaceAll('-', '_')] = calls;
-    latency[name] = times.figures(totalMs);
+    latency[name] = times.figures();
   }
   return {
     commands_total: counters.commands,
