@@ -116,6 +116,7 @@ describe('the package', () => {
       'jsonc-parser',
       'ora',
       'smol-toml',
+      'valibot',
     ]) {
       expect(text).toMatch(new RegExp(`^${name} \\d.*\\nLicence: \\S+`, 'm'));
     }

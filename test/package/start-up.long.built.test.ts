@@ -162,6 +162,7 @@ describe('the command line', () => {
     loadedBy(USE, workdir);
     const { files, sources, threads } = loadedBy(`import('./bin/run.js')`, 'nokv', 'get', 'key', '--workdir', workdir);
     expect(sources.filter((path) => OPTIONAL.test(path))).toEqual([]);
+    expect(sources.filter((path) => /valibot|jsonc-parser/.test(path))).toEqual([]);
     expect([files.length < 35, kibOf(files) < 1810, threads]).toEqual([true, true, 0]);
   });
 

@@ -26,10 +26,18 @@ export interface WrittenTopology extends Omit<Topology, 'cluster_id'> {
   readonly fsmeta_region_bootstrap?: unknown;
 }
 
-/** True for the value that Go's encoder writes for a field that is not set. */
-export function isUnset(name: string, value: unknown): boolean {
-  if (value === null) return name === 'tso';
-  return value === '' && ['listen_addr', 'docker_addr', 'docker_listen_addr'].includes(name);
+/**
+ * Translates the fields `names` of an object in place. Go's encoder writes an empty value for a field that is not set,
+ * and Go listens on all interfaces at an address such as ":20170".
+ */
+export function translateGoValues(fields: Record<string, unknown>, names: readonly string[]): Record<string, unknown> {
+  for (const name of names) {
+    const [value, isListen] = [fields[name], name.endsWith('listen_addr')];
+    const isUnset = value === null ? name === 'tso' : value === '' && (isListen || name === 'docker_addr');
+    if (isUnset) Reflect.deleteProperty(fields, name);
+    else if (isListen && typeof value === 'string' && /^:\d+$/.test(value)) fields[name] = `0.0.0.0${value}`;
+  }
+  return fields;
 }
 
 /** Returns the names of the fields that the file has and that have no effect, each once. */

@@ -198,7 +198,7 @@ const DUPLICATE = 'the key appears more than once, and only the last value count
 
 type Segment = string | number;
 
-function pathText(path: readonly Segment[]): string {
+export function pathText(path: readonly Segment[]): string {
   const parts = path.map((part, i) => {
     if (typeof part === 'number') return `[${part}]`;
     return i === 0 ? part : `.${part}`;

@@ -55,7 +55,7 @@ describe('the text of a topology', () => {
     ],
     [`{"stores": [${STORE}],\n"coordinator": { "addr": "a:1,b:1" }}`, 'not one or three', 2, 18],
     [`{"stores": [${STORE}], "pd": { "addr": "a:1" },\n"coordinator": { "addr": "b:1" }}`, 'only one of them', 2, 1],
-    [`{"__proto__": {"stores": [${STORE}]}}`, '__proto__: it must be a string', 1, 2],
+    [`{"__proto__": {"stores": [${STORE}]}}`, '__proto__: there is no such field', 1, 2],
     ['\n\n[]', 'it must be an object', 3, 1],
     ['['.repeat(100_000), 'more than 100 levels', 1, 101],
   ])('case %# is refused with its position', (text, reason, line, column) => {

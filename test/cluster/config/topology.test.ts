@@ -191,6 +191,9 @@ describe('regions of a topology', () => {
       'store 2 is not among the peers',
     ],
     [{ id: 2, startkey: 'c', peers }, 'regions[1].startkey', 'there is no such field; did you mean "start_key"'],
+    [{ id: 2, start_key: 'c', peer: peers }, 'regions[1].peer', 'there is no such field; did you mean "peers"'],
+    [{ id: 2, start_key: 'c', peers, constructor: 'x' }, 'regions[1].constructor', 'there is no such field'],
+    [{ id: 2, start_key: 'c', peers, epoch: [] }, 'regions[1].epoch', 'it must be an object'],
   ])('%j is refused at %s: %s', (second, place, reason) => {
     const regions = [{ id: 1, end_key: 'c', peers }, second];
     expect(refusalOf({ pd, regions })).toBe(at(place, reason));
