@@ -14,7 +14,6 @@ import { type Column, right, tableLines } from '../../cli/format/table.js';
 import { startProgress } from '../../cli/io/progress.js';
 import { mustBeFiles } from '../../cli/io/source.js';
 import { markReporter } from '../../cli/reports/marked-indexes.js';
-import { FORMAT_REDIS_7_4 } from '../../engine/core/format-gate.js';
 import type { Db } from '../../engine/db.js';
 import { refusePlainSource } from '../../engine/encryption/single-files.js';
 import type { BuiltTable } from '../../engine/external/built-table.js';

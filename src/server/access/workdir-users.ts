@@ -5,7 +5,6 @@ import { CATALOG_KEY, decodeCatalog, encodeCatalog } from '../../base/auth/catal
 import { type Catalog, EMPTY_CATALOG } from '../../base/auth/catalog.js';
 import { SerialQueue } from '../../base/serial-queue.js';
 import { systemPut } from '../../cluster/raftstore/system-rows.js';
-import { FORMAT_REDIS_7_4 } from '../../engine/core/format-gate.js';
 import type { Db } from '../../engine/db.js';
 import type { UserEdit, UserStore } from '../../redis/acl/user-store.js';
 

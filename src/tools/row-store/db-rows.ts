@@ -3,7 +3,6 @@
 import { familyOf, SYSTEM_FAMILY } from '../../base/arguments/families.js';
 import type { DeleteOptions, PutOptions, WriteOptions } from '../../base/arguments/types.js';
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
-import { FORMAT_REDIS_7_4 } from '../../engine/core/format-gate.js';
 import type { Db } from '../../engine/db.js';
 import type { DbIterator } from '../../engine/read/db-iterator.js';
 import type { StoredRow } from '../../engine/read/row.js';

@@ -8,7 +8,6 @@ import { EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import { pooledCopy } from '../../../base/bytes/pooled-bytes.js';
 import type { Random } from '../../../base/env.js';
 import { VALUE_BYTES_MAX } from '../../../base/limits.js';
-import { FORMAT_REDIS_7_4 } from '../../../engine/core/format-gate.js';
 import type { Db } from '../../../engine/db.js';
 import { KIND_DELETE, KIND_PUT } from '../../../engine/entry.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
