@@ -105,7 +105,7 @@ export class DropRules {
 
   /**
    * `rangeTombstones` are those of the inputs. `olderRanges` are the ranges in which tables outside the job may hold
-   * older entries. `vacated` are ranges that are being removed from the tree (region/range-cut.ts): all their entries
+   * older entries. `vacated` are ranges that are being removed from the tree (range-cut.ts): all their entries
    * are dropped, even those that a snapshot sees. Both lists are sorted and disjoint.
    */
   constructor(

@@ -293,7 +293,7 @@ export function listStrays(inspection: Inspection): void {
   }
 }
 
-/** True for the empty segment that a writer has prepared for its next memtable (wal/next-segment.ts). */
+/** True for the empty segment that a writer has prepared for its next memtable (core/next-segment.ts). */
 function isPreparedLog({ bytes, fileNumber }: WorkdirFile, version: Version): boolean {
   return bytes === LOG_HEADER_BYTES && followsActiveLog(version, fileNumber);
 }

@@ -1,6 +1,6 @@
 /**
  * Selects the wall times of the manifest's edits that show how far the clock had come before an open
- * (background/trusted-clock.ts). A time counts only while no later edit has an earlier one, because that proves that
+ * (compaction/trusted-clock.ts). A time counts only while no later edit has an earlier one, because that proves that
  * the clock was set back.
  */
 

@@ -1,6 +1,6 @@
 /**
  * Finds the tables in a manifest whose rows did not come from the WAL, for the change history
- * (watch/ledger-recovery.ts).
+ * (changes/ledger-recovery.ts).
  */
 
 import type { VersionEdit } from './version-edit.js';

@@ -1,5 +1,5 @@
 /**
- * The locks in a store's workdir whose transactions only another store can decide (region/stored-locks.ts). Such a
+ * The locks in a store's workdir whose transactions only another store can decide (store-rows/stored-locks.ts). Such a
  * transaction may have been acknowledged, so neither the old row nor the locked write is known to be right, and a
  * read-only database refuses to read the key.
  */

@@ -1,5 +1,5 @@
 /**
- * A bidirectional cursor over all entries of one table, in internal order. Forward scans use iterators/flat-source.ts
+ * A bidirectional cursor over all entries of one table, in internal order. Forward scans use tree/flat-source.ts
  * instead.
  *
  * The cursor exposes only private memory. It copies a cached block (0.1 us for 4 KiB), so that no eviction can change a

@@ -2,7 +2,7 @@
  * Decides the transactions that have locks in a store's workdir, from that workdir alone. A client is told of a commit
  * as soon as the commit record is written, so the other writes of an acknowledged transaction may exist only in locks.
  * Whatever reads the rows of a store without running the store must therefore add these writes, and refuse the keys
- * that it cannot decide (read/locks-in-doubt.ts).
+ * that it cannot decide (read-state/locks-in-doubt.ts).
  *
  * A transaction has committed if its commit record says so, or if the store has already turned another of its locks
  * into a row.

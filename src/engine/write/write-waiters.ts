@@ -22,7 +22,7 @@
  * - No reservation begins while a write waits for another reservation. The waiting writes therefore proceed between
  *   two holders, and cannot starve.
  * - A reservation ends with its lease, because the holder may hang. It may yield earlier if the holder has made a write
- *   that is in this queue, because the holder may await that write (txn/reservation.ts).
+ *   that is in this queue, because the holder may await that write (concurrency/reservation.ts).
  */
 
 import { rejectedWith } from '../../base/arguments/checks.js';
