@@ -1,7 +1,4 @@
-/**
- * The import rules of `src`. A type import counts as an import, unless a rule says otherwise.
- * test/tidy.test.ts lists the subfolders that may import each other.
- */
+/** The import rules of `src`. A type import counts as an import, unless a rule says otherwise. */
 
 /**
  * The folders, lowest first. A folder may import only from those that come before it. A subfolder that is not listed
@@ -113,6 +110,78 @@ const ENGINE_LAYERS = [
   'inspect', // reports on a workdir, and salvage
   'region', // the database as a cluster store uses it
   'jobs.ts', // the dispatch of jobs in a worker thread
+];
+
+/** The parts of `cluster/raftstore`, lowest first. */
+const RAFTSTORE_LAYERS = [
+  // The stored state of a store, and what it measures
+  ...['responses.ts', 'row-index.ts', 'row-name.ts', 'system-rows.ts'],
+  'region', // region metadata and the payload of Raft entries
+  ...['stored-region.ts', 'region-checks.ts'],
+  'cluster', // the identity of the store, the cluster record and the addresses of other stores
+  'status', // alarms, sizes and traffic
+  'time', // timestamps and clocks
+  'fitness', // disk space, lost rows and other limits of what a replica can serve
+  'scrub',
+  // The requests of one replica
+  'mvcc', // a region's rows and locks as its leader sees them, and the evaluation of writes
+  'txn', // the steps of Percolator
+  'ingest',
+  'execute', // commands that run at the leader
+  'write', // the write queue of a leader
+  'read', // the read queue of a leader
+  'changefeed',
+  ...['peer-requests.ts', 'peer-maintenance.ts', 'peer.ts'],
+  // The replicas of a store
+  ...['regions.ts', 'applier.ts', 'clock-exchange.ts', 'rounds.ts'],
+  'lifecycle', // creating, hibernating and destroying replicas, and the upkeep of their log
+  'inspect', // status reports, digests and estimates
+  'log-backup', // the requests of a backup follower
+  'snapshot', // Raft snapshots
+  'admin', // splits, merges, configuration changes and leader transfers
+  'repair',
+  'recovery', // from a lost majority
+  // The store
+  ...['raft-loop.ts', 'request-checks.ts', 'request-router.ts', 'store-components.ts', 'peer-messages.ts'],
+  ...['store.ts', 'open-store.ts'],
+];
+
+/** The parts of `redis`, lowest first. */
+const REDIS_LAYERS = [
+  // The wire protocol, the stored rows, and the interface of the backends
+  ...['oversized.ts', 'postponed.ts', 'partly-done.ts', 'time-slice.ts', 'long-timer.ts', 'relay.ts'],
+  'protocol', // RESP
+  'rows', // the keys and formats of the stored rows
+  ...['script.ts', 'remote-run.ts', 'backend.ts', 'scan-cursors.ts'],
+  // Data
+  'arguments', // parsing the arguments of commands
+  'keyspace', // numbered databases of typed keys
+  'types', // lists, hashes, sets, sorted sets and streams
+  'rdb', // the RDB format
+  'large-reads', // reads that continue in steps
+  // Running a command
+  ...['command.ts', 'command-table.ts', 'key-positions.ts', 'key-access.ts', 'run-single.ts'],
+  'client', // the memory, output, transaction and pause of clients
+  'acl',
+  'stats',
+  'waiters', // the queues of blocked clients
+  'push', // Pub/Sub, keyspace events and MONITOR
+  'tracking', // client-side caching
+  'remote', // the gateway's end of commands that run at a region's leader
+  'closure-runner.ts',
+  // The server
+  'blocking', // serving blocked clients
+  'config', // CONFIG GET and CONFIG SET
+  'group', // the gateways of one cluster
+  'cache', // maxmemory and eviction
+  'client.ts',
+  'commands',
+  'scripting', // Lua scripts and functions
+  'session', // one connection
+  'all-commands.ts',
+  'backend', // the embedded and the cluster backend
+  'expiry', // the background removal of expired fields and deleted collections
+  'gateway.ts',
 ];
 
 /** Packages that the build puts into the published files. */
@@ -347,7 +416,6 @@ const clientRules = [
 ];
 
 const engineRules = [
-  ...orderRules('engine', ENGINE_LAYERS),
   rule(
     'sst-knows-no-logs',
     'A table reads neither log. It needs only the size of a value-log record, to add up the bytes that its pointers refer to.',
@@ -404,6 +472,9 @@ module.exports = {
   forbidden: [
     rule('no-cycle', 'Move what two files share into a third.', {}, { circular: true }),
     ...layerRules,
+    ...orderRules('engine', ENGINE_LAYERS),
+    ...orderRules('cluster/raftstore', RAFTSTORE_LAYERS),
+    ...orderRules('redis', REDIS_LAYERS),
     ...isolationRules,
     ...clientRules,
     ...engineRules,

@@ -5,7 +5,7 @@
 
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { basename, dirname, join, posix } from 'node:path';
+import { dirname, join, posix } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type TypeScript from 'typescript';
 import { describe, expect, it } from 'vitest';
@@ -26,28 +26,6 @@ const ROOTS = [
   /^src\/tools\/sim\/env\//, // the simulated machine, which tests use too
   /^src\/(cluster\/pd\/ui\/main\.ts|cli\/data-browser\/page\/main\.tsx)$/, // run in a browser
 ];
-
-/**
- * The subfolders that import each other, each with its partners. Pairs may only be removed; .dependency-cruiser.cjs has
- * the other rules.
- */
-const MUTUAL_IMPORTS = {
-  'cluster/raftstore/admin': ['fitness', 'status'],
-  'cluster/raftstore/cluster': ['lifecycle'],
-  'cluster/raftstore/execute': ['read', 'write'],
-  'cluster/raftstore/fitness': ['lifecycle'],
-  'cluster/raftstore/ingest': ['write'],
-  'cluster/raftstore/lifecycle': ['repair'],
-  'cluster/raftstore/read': ['write'],
-  'cluster/raftstore/txn': ['write'],
-  'redis/acl': ['commands', 'keyspace', 'session'],
-  'redis/blocking': ['remote', 'session'],
-  'redis/cache': ['keyspace', 'session'],
-  'redis/commands': ['group', 'push', 'rdb', 'scripting', 'session', 'types'],
-  'redis/keyspace': ['types'],
-  'redis/remote': ['session'],
-  'redis/scripting': ['session'],
-};
 
 interface Ban {
   readonly pattern: RegExp;
@@ -224,23 +202,6 @@ describe('every source file', () => {
       pending.push(...importsOf(file));
     }
     expect(SOURCES.filter((file) => !alive.has(file))).toEqual([]);
-  });
-});
-
-describe('the subfolders of raftstore and redis', () => {
-  it('import each other only in the known pairs', () => {
-    const folderOf = (file: string) => /^src\/((?:cluster\/raftstore|redis)\/[^/]+)\//.exec(file)?.[1];
-    const edges = new Set<string>();
-    for (const file of SOURCES) {
-      for (const imported of importsOf(file)) edges.add(`${folderOf(file)} ${folderOf(imported)}`);
-    }
-    const found: Record<string, string[]> = {};
-    for (const [from = '', to = ''] of [...edges].sort().map((edge) => edge.split(' '))) {
-      if (from < to && dirname(from) === dirname(to) && edges.has(`${to} ${from}`)) {
-        (found[from] ??= []).push(basename(to));
-      }
-    }
-    expect(found).toEqual(MUTUAL_IMPORTS);
   });
 });
 

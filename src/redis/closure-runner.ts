@@ -7,19 +7,19 @@
  * of each receiver. On a cluster, effects are released after the commit, and the closure's reply waits for them.
  */
 
-import type { Guard } from './acl/guard.js';
 import { type Backend, CHANGED, type CommitSignal, type View } from './backend.js';
-import type { WaitQueue } from './blocking/wait-queues.js';
+import type { Guard } from './keyspace/guard.js';
 import { Keyspace } from './keyspace/keyspace.js';
 import { Postponed } from './postponed.js';
 import { BorrowedBytes, kept, RedisError } from './protocol/reply.js';
 import type { Protocol } from './protocol/resp-writer.js';
 import { Effects, type EffectsHost } from './push/effects.js';
+import type { RemoteRun } from './remote-run.js';
 import type { Program } from './remote/programs.js';
 import { RemoteClosures, type RemoteHost } from './remote/remote-closures.js';
-import type { RemoteRun } from './remote/remote-run.js';
 import type { Tracker } from './tracking/tracker.js';
 import type { TrackedClosure, Tracking } from './tracking/tracking.js';
+import type { WaitQueue } from './waiters/wait-queues.js';
 
 /** The state of the client on whose behalf a closure runs. */
 export interface ClosureScope {

@@ -1,14 +1,14 @@
 /**
  * The definition of a command: its COMMAND entry and its implementation. There are two kinds. Data commands access
  * nothing but a Keyspace, so they behave the same alone and in MULTI, embedded and on a cluster. Session commands
- * (HELLO, MULTI, CLIENT, INFO ...) access the connection (session/client.ts).
+ * (HELLO, MULTI, CLIENT, INFO ...) access the connection (client.ts).
  *
  * `args[0]` is the name as the client sent it. The arguments point into the connection's input buffer, so anything that
  * must outlive the command has to be copied.
  */
 
+import type { Subcommands } from './arguments/arguments.js';
 import { type Backend, COUNT_NONE, type Counting } from './backend.js';
-import type { Subcommands } from './commands/arguments.js';
 import type { Keyspace } from './keyspace/keyspace.js';
 import type { StepwiseRead } from './large-reads/large-read.js';
 import { AbortedError, RedisError, type Reply } from './protocol/reply.js';

@@ -2,7 +2,7 @@
 
 import { ALL_KEYS } from './backend.js';
 import type { CommandSpec, DataCommand } from './command.js';
-import { rowKeyOf } from './keyspace/row-keys.js';
+import { rowKeyOf } from './rows/row-keys.js';
 
 /** Returns the row keys that a command accesses, in the form that `Backend.update` takes. */
 export function keysOf(

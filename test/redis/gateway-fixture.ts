@@ -1,9 +1,9 @@
 /** A gateway over memory: a simulated clock and network, and a backend whose commits the test holds back. */
 
 import { SCRIPT_TOOLS } from '../../src/env/script-tools.js';
-import { GatewayConfig, type GatewayConfigInput } from '../../src/redis/config.js';
+import type { ServerFacts } from '../../src/redis/client.js';
+import { GatewayConfig, type GatewayConfigInput } from '../../src/redis/config/config.js';
 import { Gateway } from '../../src/redis/gateway.js';
-import type { ServerFacts } from '../../src/redis/session/client.js';
 import { createSimEnv, type SimEnv } from '../../src/tools/sim/env/sim-env.js';
 import { MemNet, type MemClient } from './mem-net.js';
 import { MemoryBackend } from './memory-backend.js';

@@ -17,7 +17,7 @@ import {
   type View,
   watchName,
 } from '../../src/redis/backend.js';
-import { type BoundedSpan, databaseOf } from '../../src/redis/keyspace/row-keys.js';
+import { type BoundedSpan, databaseOf } from '../../src/redis/rows/row-keys.js';
 
 export interface MemoryBackendOptions {
   /** Returns the wall time in milliseconds. By default, time does not advance. */

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import { PassOrder } from '../../src/redis/blocking/serve-in-passes.js';
-import { Waiter } from '../../src/redis/blocking/waiter.js';
 import { DATA_COMMANDS } from '../../src/redis/commands/data-commands.js';
 import { Keyspace } from '../../src/redis/keyspace/keyspace.js';
+import { Waiter } from '../../src/redis/waiters/waiter.js';
 import { bytes } from './backend/embedded/backend-fixture.js';
 import { run } from './keyspace/keyspace-fixture.js';
 import { MemoryBackend } from './memory-backend.js';

@@ -21,7 +21,7 @@ import { deriveKeys, hashesOf, isSameKey, newSalting, randomBytes } from './scra
 
 type EditEnv = Pick<Env, 'random' | 'hashes'>;
 
-/** The rows of Redis' other databases and of its collections lie behind this prefix (redis/keyspace/row-keys.ts). */
+/** The rows of Redis' other databases and of its collections lie behind this prefix (redis/rows/row-keys.ts). */
 const REDIS_PREFIX = Buffer.from('\xff\xff\xffredis', 'latin1');
 const DECOY_KEY_BYTES = 32;
 

@@ -8,7 +8,7 @@ import type { Clock, Env } from '../../base/env.js';
 import type { ClusterState } from '../raftstore/cluster/cluster-state.js';
 import { answerRecordCall } from '../raftstore/cluster/record-calls.js';
 import { NO_PD } from '../raftstore/fitness/handicaps.js';
-import type { OpenedStore } from '../raftstore/lifecycle/open-store.js';
+import type { OpenedStore } from '../raftstore/open-store.js';
 import type { Regions } from '../raftstore/regions.js';
 import { found, refused, refusedFor, type Reply } from '../raftstore/responses.js';
 import type { Store } from '../raftstore/store.js';
@@ -230,7 +230,7 @@ export class PdService implements StoreService {
 
 /**
  * Notices that the stores cannot reach PD's leader, although they reach other members. The leader still has its quorum
- * then, so Raft alone would keep it. A member that is cut off counts as unfit to lead (raftstore/fitness/handover.ts).
+ * then, so Raft alone would keep it. A member that is cut off counts as unfit to lead (raftstore/admin/handover.ts).
  */
 class StoreContact {
   readonly #clock: Clock;

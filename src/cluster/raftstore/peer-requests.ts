@@ -20,10 +20,14 @@ import type { ClusterState } from './cluster/cluster-state.js';
 import type { ExecutionHost } from './execute/call-rows.js';
 import type { Evaluators } from './execute/evaluator.js';
 import type { DiskSpace } from './fitness/disk-space.js';
-import type { LogBudget } from './lifecycle/log-budget.js';
+import type { LogBudget } from './fitness/log-budget.js';
+import type { LockTable } from './mvcc/lock-table.js';
+import { LockView } from './mvcc/lock-view.js';
+import { Proposals } from './mvcc/proposals.js';
+import { RegionReader } from './mvcc/region-reader.js';
+import { TimestampAssigner } from './mvcc/timestamp-assignment.js';
+import { WriteEvaluator } from './mvcc/write-evaluator.js';
 import { ReadQueue } from './read/read-queue.js';
-import { ReadRules } from './read/read-rules.js';
-import { RegionReader } from './read/region-reader.js';
 import type { RegionEntry } from './region/entry.js';
 import { assignsOwnTimestamps, type RefusedTimestamps, type RegionMeta } from './region/metadata.js';
 import { EXPIRED, EXPIRED_UNKNOWN, NOT_LEADER, OVERLOADED, refused, type Reply, written } from './responses.js';
@@ -33,15 +37,11 @@ import type { RegionClock } from './time/region-clock.js';
 import type { StoreTimestamps } from './time/store-timestamps.js';
 import { HeldHistory } from './txn/held-history.js';
 import { txnLimitsOf } from './txn/limits.js';
-import type { LockTable } from './txn/lock-table.js';
-import { LockView } from './txn/lock-view.js';
+import { ReadRules } from './txn/read-rules.js';
 import type { SafePointFloor } from './txn/safe-point-floor.js';
 import { loadDeduplicationTable, type DeduplicationTable } from './write/deduplication.js';
-import { Proposals } from './write/proposals.js';
 import { type AdminProposer, PENDING_REQUESTS_MAX, RegionWriteQueue } from './write/region-write-queue.js';
 import type { RequestIds } from './write/request-ids.js';
-import { TimestampAssigner } from './write/timestamp-assignment.js';
-import { WriteEvaluator } from './write/write-evaluator.js';
 import { isForWriteQueue, type PendingRequest } from './write/write-requests.js';
 
 export interface RequestsHost {
@@ -368,7 +368,7 @@ export class PeerRequests {
 
   /**
    * Hands the queued requests to the core: all writes as one or a few entries, and all reads as one ReadIndex. See
-   * write/rounds.ts.
+   * rounds.ts.
    */
   propose(mayStartRound: boolean): void {
     if (this.#peer.problem !== '') return;

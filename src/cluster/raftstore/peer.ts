@@ -21,18 +21,18 @@ import {
 } from '../../raft/core/index.js';
 import type { RegionLog } from '../../raft/log/region-log.js';
 import type { RegionChanges } from './changefeed/region-changes.js';
+import { isRepairedBy } from './fitness/lost-rows.js';
+import { LockTable } from './mvcc/lock-table.js';
 import { PeerMaintenance } from './peer-maintenance.js';
 import { PeerRequests, type RequestsHost } from './peer-requests.js';
 import { encodeRegionEntry, type RegionEntry } from './region/entry.js';
 import { assertAdvances } from './region/invariants.js';
 import type { RegionMeta } from './region/metadata.js';
-import { isRepairedBy } from './repair/lost-rows.js';
 import { OVERLOADED, refused, type Reply } from './responses.js';
 import { raftLoggerOf } from './status/raft-logger.js';
 import { TrafficMeter } from './status/traffic-meter.js';
 import { RegionClock } from './time/region-clock.js';
 import { regionTime } from './time/region-time.js';
-import { LockTable } from './txn/lock-table.js';
 import { PENDING_BYTES_MAX } from './write/region-write-queue.js';
 
 export interface RaftTimes {

@@ -5,7 +5,7 @@
  * and mark the peer as due. The store then runs an iteration, which batches everything that has arrived since the
  * previous iteration:
  *
- * 1. Each due peer proposes its queued writes (write/rounds.ts), and issues one ReadIndex for all its queued reads.
+ * 1. Each due peer proposes its queued writes (rounds.ts), and issues one ReadIndex for all its queued reads.
  * 2. The store takes each peer's Ready. It sends the Raft messages, and collects the log entries of all peers in one
  *    log record. A leader may send appends before its own sync (`asyncStorageWrites`); only acknowledgements wait.
  * 3. The store writes that record and starts a sync (lifecycle/log-syncer.ts). While the log rotates, the record waits
@@ -47,9 +47,9 @@ import type { LogTruncator } from './lifecycle/log-truncation.js';
 import type { Peer } from './peer.js';
 import type { Regions } from './regions.js';
 import type { Reply } from './responses.js';
+import { Rounds } from './rounds.js';
 import type { SnapshotInstaller } from './snapshot/install.js';
 import type { SnapshotSender } from './snapshot/send.js';
-import { Rounds } from './write/rounds.js';
 
 export interface RaftLoopHost {
   readonly env: Pick<Env, 'clock' | 'simulation'>;

@@ -1,7 +1,7 @@
 /** ACL LOG: the recent denials and failed logins of one gateway. Unlike the audit log, it names keys and channels. */
 
+import type { DenialReason } from '../protocol/denial.js';
 import { Double, type Reply, ReplyMap } from '../protocol/reply.js';
-import type { DenialReason } from './denial.js';
 
 /** Equal events count as one entry while they are at most this far apart. */
 const GROUPING_MS = 60_000;

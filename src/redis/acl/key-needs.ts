@@ -1,8 +1,8 @@
 /** Finds the keys of a call and the access that it needs to each. This runs for every command of a restricted user. */
 
+import { isWord } from '../arguments/data-arguments.js';
 import type { CommandSpec } from '../command.js';
-import { isWord } from '../commands/data-arguments.js';
-import { flagsOfMovableKeys, type KeySpec, keySpecsOf, keysWithFlags } from '../commands/key-access.js';
+import { flagsOfMovableKeys, type KeySpec, keySpecsOf, keysWithFlags } from '../key-access.js';
 import { READ, READ_WRITE, WRITE } from './rules.js';
 
 export interface KeyRights {

@@ -3,13 +3,13 @@
  * command starts.
  */
 
+import { word } from '../arguments/arguments.js';
+import { isWord } from '../arguments/data-arguments.js';
 import type { CommandSpec } from '../command.js';
-import { word } from '../commands/arguments.js';
-import { isWord } from '../commands/data-arguments.js';
+import type { ScriptRights } from '../keyspace/guard.js';
+import { Denial } from '../protocol/denial.js';
 import { MatchBudget } from '../protocol/glob-pattern.js';
 import { COMMAND_IDS, CONTAINERS } from './categories.js';
-import { Denial } from './denial.js';
-import type { ScriptRights } from './guard.js';
 import { deniedKeyOf, type KeyRights, type SpecCache } from './key-needs.js';
 import { allowedBy, READ, READ_WRITE, type Selector, WRITE } from './rules.js';
 

@@ -1,17 +1,11 @@
 /**
- * Maps the rows of local collections between the gateway's row keys (keyspace/row-keys.ts) and the column families that
+ * Maps the rows of local collections between the gateway's row keys (rows/row-keys.ts) and the column families that
  * store them. The stored key lacks the section, and so begins with the Redis key. Every other row has the same key in
  * the default family.
  */
 
 import { FAMILY_DEFAULT, FAMILY_ELEMENTS, FAMILY_OWNERS } from '../../engine/key.js';
-import {
-  isInSection,
-  LOCAL_ELEMENT_ROWS,
-  LOCAL_OWNER_ROWS,
-  type RowSpan,
-  SECTION_BYTES,
-} from '../keyspace/row-keys.js';
+import { isInSection, LOCAL_ELEMENT_ROWS, LOCAL_OWNER_ROWS, type RowSpan, SECTION_BYTES } from '../rows/row-keys.js';
 
 export interface StoredSpan extends RowSpan {
   readonly family: number;

@@ -5,14 +5,14 @@
 
 import { runSoon } from '../../base/time/microtask.js';
 import { ALL_KEYS, type CommitSignal, type CommitWaiter } from '../backend.js';
-import { rowKeyOf } from '../keyspace/row-keys.js';
 import { setLongTimer } from '../long-timer.js';
 import type { Reply } from '../protocol/reply.js';
+import { rowKeyOf } from '../rows/row-keys.js';
+import type { WaitQueue } from '../waiters/wait-queues.js';
+import type { Waiter, WaitingClient } from '../waiters/waiter.js';
 import { ServeAtOnce } from './serve-at-once.js';
 import { ServeInPasses } from './serve-in-passes.js';
 import type { WaitQueueServer, ServingHost } from './wait-queue-server.js';
-import type { WaitQueue } from './wait-queues.js';
-import type { Waiter, WaitingClient } from './waiter.js';
 
 interface Wait {
   readonly waiter: Waiter;

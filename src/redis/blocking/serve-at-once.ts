@@ -4,9 +4,9 @@
  */
 
 import type { Reply } from '../protocol/reply.js';
+import type { WaitQueue } from '../waiters/wait-queues.js';
+import { NotServed, type Waiter } from '../waiters/waiter.js';
 import type { FinishWait, WaitQueueServer, ServingHost } from './wait-queue-server.js';
-import type { WaitQueue } from './wait-queues.js';
-import { NotServed, type Waiter } from './waiter.js';
 
 export class ServeAtOnce implements WaitQueueServer {
   readonly #host: ServingHost;

@@ -10,9 +10,9 @@ import { keysOf } from '../key-positions.js';
 import { setLongTimer } from '../long-timer.js';
 import type { Reply } from '../protocol/reply.js';
 import { retryProgram } from '../remote/programs.js';
+import type { WaitQueue } from '../waiters/wait-queues.js';
+import { NotServed, type Waiter } from '../waiters/waiter.js';
 import type { FinishWait, WaitQueueServer, ServingHost } from './wait-queue-server.js';
-import type { WaitQueue } from './wait-queues.js';
-import { NotServed, type Waiter } from './waiter.js';
 
 const PORTION_FIRST = 16;
 const PORTION_GROWTH = 4;

@@ -2,11 +2,11 @@
 
 import type { Clock } from '../../base/env.js';
 import type { Backend, CommitSignal } from '../backend.js';
+import type { ClientPause } from '../client/client-pause.js';
 import type { ClosureRunner } from '../closure-runner.js';
 import type { RedisError, Reply } from '../protocol/reply.js';
-import type { ClientPause } from '../session/client-pause.js';
-import type { WaitQueue, WaitQueues } from './wait-queues.js';
-import type { Waiter } from './waiter.js';
+import type { WaitQueue, WaitQueues } from '../waiters/wait-queues.js';
+import type { Waiter } from '../waiters/waiter.js';
 
 export interface WaitQueueServer {
   /**

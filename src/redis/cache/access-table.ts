@@ -7,9 +7,9 @@
  */
 
 import type { Random } from '../../base/env.js';
+import type { CacheSettings } from '../config/cache-settings.js';
 import type { KeyAccess } from '../keyspace/settings.js';
-import { highBitsOf } from './key-id.js';
-import type { CacheSettings } from './settings.js';
+import { highBitsOf } from '../rows/key-id.js';
 
 const WAYS = 8;
 /** The table has a slot of 12 bytes for this many bytes of the limit, within the bounds below. */

@@ -3,7 +3,7 @@
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { collectionSpanOf } from '../../base/rows/foreign-keys.js';
 import { type Backend, COUNT_NONE, type RowPage, type View } from '../backend.js';
-import { databaseOf, KEY_ROWS, NO_DATABASE, type RowSpan } from '../keyspace/row-keys.js';
+import { databaseOf, KEY_ROWS, NO_DATABASE, type RowSpan } from '../rows/row-keys.js';
 
 /**
  * The start of the first page. It is also the row key of the empty key, which lies outside the spans of all other keys.

@@ -7,17 +7,17 @@
 
 import type { Clock, Log, Random } from '../../base/env.js';
 import { type Backend, COUNT_NONE, NO_EXPIRY, type View } from '../backend.js';
+import type { ClientPause } from '../client/client-pause.js';
 import type { ClosureRunner } from '../closure-runner.js';
+import type { CacheSettings, EvictionPolicy } from '../config/cache-settings.js';
 import type { SharedSettings } from '../group/shared-settings.js';
 import { EVENT_EVICTED } from '../keyspace/events.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
-import { databaseOf, keyOfRow } from '../keyspace/row-keys.js';
 import type { KeyAccess } from '../keyspace/settings.js';
-import type { ClientPause } from '../session/client-pause.js';
+import { keyId } from '../rows/key-id.js';
+import { databaseOf, keyOfRow } from '../rows/row-keys.js';
 import type { GatewayCounters } from '../stats/counters.js';
 import { AccessTable, slotsFor } from './access-table.js';
-import { keyId } from './key-id.js';
-import type { CacheSettings, EvictionPolicy } from './settings.js';
 import { type MeterListener, SizeMeter } from './size-meter.js';
 import { type Victim, Victims } from './victims.js';
 

@@ -8,13 +8,13 @@
 
 import type { Clock } from '../../base/env.js';
 import { type Backend, COUNT_NONE, type StoredValue, type View } from '../backend.js';
-import { idOfValue, typeOfValue } from '../keyspace/head.js';
 import { Keyspace } from '../keyspace/keyspace.js';
-import { databaseOf, hasDatabase, keyOfRow } from '../keyspace/row-keys.js';
 import { RedisError } from '../protocol/reply.js';
 import type { StopListening } from '../relay.js';
+import { idOfValue, typeOfValue } from '../rows/head.js';
+import { keyId } from '../rows/key-id.js';
+import { databaseOf, hasDatabase, keyOfRow } from '../rows/row-keys.js';
 import { KEY_OVERHEAD_BYTES, kindOf } from '../types/kinds.js';
-import { keyId } from './key-id.js';
 import { FIRST_PAGE, keyPageAt } from './key-pages.js';
 import { SizeSample } from './size-sample.js';
 

@@ -9,8 +9,8 @@
  */
 
 import { NO_EXPIRY, watchName } from '../backend.js';
-import { databaseOf, hasDatabase } from '../keyspace/row-keys.js';
-import { fractionOf } from './key-id.js';
+import { fractionOf } from '../rows/key-id.js';
+import { databaseOf, hasDatabase } from '../rows/row-keys.js';
 
 const ENTRIES_MAX = 65_536;
 /** Longer names are not kept, which bounds the memory. */

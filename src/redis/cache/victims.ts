@@ -10,10 +10,10 @@
 
 import type { Random } from '../../base/env.js';
 import { type Backend, NO_EXPIRY } from '../backend.js';
+import type { CacheSettings } from '../config/cache-settings.js';
+import { fractionOf, keyId } from '../rows/key-id.js';
 import type { AccessTable } from './access-table.js';
-import { fractionOf, keyId } from './key-id.js';
 import { FIRST_PAGE, keyPageAt } from './key-pages.js';
-import type { CacheSettings } from './settings.js';
 import type { SizeSample } from './size-sample.js';
 
 const PAGE_KEYS = 2048;

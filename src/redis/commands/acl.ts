@@ -6,10 +6,10 @@ import { CATEGORIES } from '../acl/categories.js';
 import { DEFAULT_USER } from '../acl/login.js';
 import { channelRulesOf, flagsOf, keyRulesOf, rulesOf, type Selector } from '../acl/rules.js';
 import { deleteUsers, fingerprintOf, RULES_BYTES_MAX, RULES_TOO_LARGE, setUser } from '../acl/set-user.js';
+import { helpSubcommand, integer, subcommandFault, type Subcommands, word } from '../arguments/arguments.js';
+import type { Client, Server, SessionCommand } from '../client.js';
 import { shown, tooManyArguments, wrongArity } from '../protocol/error-text.js';
 import { OK, RedisError, type Reply, ReplyMap, ReplySet } from '../protocol/reply.js';
-import type { Client, Server, SessionCommand } from '../session/client.js';
-import { helpSubcommand, integer, subcommandFault, type Subcommands, word } from './arguments.js';
 import { containerCommand } from './session-command.js';
 
 type Run = (client: Client, args: readonly Buffer[]) => Reply | Promise<Reply>;

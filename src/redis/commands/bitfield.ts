@@ -1,5 +1,6 @@
 /** BITFIELD: integers of 1 to 64 bits anywhere in a value, highest bit first. */
 
+import { arg, integerArg, isWord, narrow, parseInteger } from '../arguments/data-arguments.js';
 import { COUNT_VALUES } from '../backend.js';
 import type { KeyCommand } from '../command.js';
 import { EVENT_STRING } from '../keyspace/events.js';
@@ -10,7 +11,6 @@ import { RedisError, type Reply } from '../protocol/reply.js';
 import { ELEMENT_STEPS, spend } from '../time-slice.js';
 import { bitOffset } from './bits.js';
 import { GROW, keyCommand, ONE_KEY, READ_FAST } from './command-specs.js';
-import { arg, integerArg, isWord, narrow, parseInteger } from './data-arguments.js';
 
 const INVALID_TYPE = new RedisError(
   'ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.',

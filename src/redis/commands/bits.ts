@@ -1,5 +1,14 @@
 /** Commands that treat strings as bit arrays. Bit 0 is the most significant bit of the first byte. */
 
+import {
+  arg,
+  clamp,
+  integerArg,
+  isWord,
+  parseInteger,
+  positionArg,
+  STRING_BYTES_MAX,
+} from '../arguments/data-arguments.js';
 import { NO_EXPIRY } from '../backend.js';
 import type { KeyCommand } from '../command.js';
 import { ChunkedString, GROUP_BYTES } from '../keyspace/chunked-string.js';
@@ -10,7 +19,6 @@ import { SYNTAX_ERROR } from '../protocol/error-text.js';
 import { RedisError, type Reply } from '../protocol/reply.js';
 import { spend } from '../time-slice.js';
 import { GROW, keyCommand, ONE_KEY, READ, READ_FAST } from './command-specs.js';
-import { arg, clamp, integerArg, isWord, parseInteger, positionArg, STRING_BYTES_MAX } from './data-arguments.js';
 
 const BIT_NOT_AN_INTEGER = new RedisError('ERR bit is not an integer or out of range');
 const OFFSET_NOT_AN_INTEGER = new RedisError('ERR bit offset is not an integer or out of range');

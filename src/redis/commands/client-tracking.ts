@@ -1,12 +1,12 @@
 /** CLIENT TRACKING, CACHING and TRACKINGINFO. */
 
 import { KEY_BYTES_MAX } from '../../base/limits.js';
+import { integer, word } from '../arguments/arguments.js';
 import { watchName } from '../backend.js';
+import type { Client } from '../client.js';
 import { shown, SYNTAX_ERROR } from '../protocol/error-text.js';
 import { OK, RedisError, type Reply, ReplyMap, ReplySet } from '../protocol/reply.js';
-import type { Client } from '../session/client.js';
 import { Tracker, type TrackingMode } from '../tracking/tracker.js';
-import { integer, word } from './arguments.js';
 
 const PREFIXES_MAX = 1024;
 const MODES = ['bcast', 'optin', 'optout'] as const;

@@ -1,9 +1,9 @@
 /** CLIENT: lists, names and controls the connected clients. */
 
+import { helpSubcommand, integer, type Subcommands, subcommand, word } from '../arguments/arguments.js';
+import type { Client, SessionCommand } from '../client.js';
 import { shown, SYNTAX_ERROR } from '../protocol/error-text.js';
 import { OK, RedisError, type Reply, VerbatimText } from '../protocol/reply.js';
-import type { Client, SessionCommand } from '../session/client.js';
-import { helpSubcommand, integer, type Subcommands, subcommand, word } from './arguments.js';
 import { caching, refuseLateTracking, tracking, trackingInfo } from './client-tracking.js';
 import { sessionCommand } from './session-command.js';
 

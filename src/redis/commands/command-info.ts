@@ -1,14 +1,14 @@
 /** COMMAND: the table of commands, as clients read it. */
 
 import { categoriesOf } from '../acl/categories.js';
+import { helpSubcommand, type Subcommands, subcommand, word } from '../arguments/arguments.js';
+import type { CommandCaller, SessionCommand } from '../client.js';
 import type { TableEntry } from '../command-table.js';
 import type { CommandSpec } from '../command.js';
+import { keySpecsOf, keysWithFlags, type KeySpec } from '../key-access.js';
 import { SYNTAX_ERROR } from '../protocol/error-text.js';
 import { MatchBudget, withinMatchTime } from '../protocol/glob-pattern.js';
 import { RedisError, type Reply, ReplyMap, ReplySet, SimpleString } from '../protocol/reply.js';
-import type { CommandCaller, SessionCommand } from '../session/client.js';
-import { helpSubcommand, type Subcommands, subcommand, word } from './arguments.js';
-import { keySpecsOf, keysWithFlags, type KeySpec } from './key-access.js';
 import { scriptableCommand } from './session-command.js';
 
 type Run = (client: CommandCaller, args: readonly Buffer[]) => Reply;

@@ -1,11 +1,11 @@
 /** CONFIG: the settings of config.ts. */
 
-import type { SettingChange } from '../config.js';
+import { helpSubcommand, type Subcommands, subcommand } from '../arguments/arguments.js';
+import type { Client, SessionCommand } from '../client.js';
+import type { SettingChange } from '../config/config.js';
 import { wrongArity } from '../protocol/error-text.js';
 import { withinMatchTime } from '../protocol/glob-pattern.js';
 import { OK, RedisError, type Reply, ReplyMap } from '../protocol/reply.js';
-import type { Client, SessionCommand } from '../session/client.js';
-import { helpSubcommand, type Subcommands, subcommand } from './arguments.js';
 import { sessionCommand } from './session-command.js';
 
 type Run = (client: Client, args: readonly Buffer[]) => Reply | Promise<Reply>;

@@ -1,14 +1,14 @@
 /** HELLO, AUTH, PING and what else concerns one connection; CLIENT is in client.ts. */
 
 import { DEFAULT_USER } from '../acl/login.js';
-import { DATABASES } from '../keyspace/row-keys.js';
+import { integer, word } from '../arguments/arguments.js';
+import { int32Arg, isDatabase, NO_SUCH_DATABASE } from '../arguments/database-argument.js';
+import type { Client, CommandCaller, SessionCommand } from '../client.js';
 import { GATEWAY_DOWN, shown, SYNTAX_ERROR, wrongArity, WRONGPASS } from '../protocol/error-text.js';
 import { OK, PONG, RedisError, type Reply, ReplyMap, SimpleString } from '../protocol/reply.js';
-import type { Client, CommandCaller, SessionCommand } from '../session/client.js';
+import { DATABASES } from '../rows/row-keys.js';
 import { userNameOf } from './acl.js';
-import { integer, word } from './arguments.js';
 import { clientNameOf } from './client.js';
-import { int32Arg, isDatabase, NO_SUCH_DATABASE } from './database-argument.js';
 import { reportedMaster } from './sentinel.js';
 import { scriptableCommand, sessionCommand } from './session-command.js';
 

@@ -1,5 +1,15 @@
 /** Values as numbers: INCR and its relatives, in exact 64-bit integers, and INCRBYFLOAT. */
 
+import {
+  arg,
+  INT64_MAX,
+  INT64_MIN,
+  integerArg,
+  integerBytes,
+  narrow,
+  parseInteger,
+} from '../arguments/data-arguments.js';
+import { addLongDoubles, formatLongDouble, type LongDouble, parseLongDouble, ZERO } from '../arguments/long-double.js';
 import { NO_EXPIRY } from '../backend.js';
 import type { KeyCommand } from '../command.js';
 import { EVENT_STRING } from '../keyspace/events.js';
@@ -7,8 +17,6 @@ import type { Keyspace } from '../keyspace/keyspace.js';
 import { NOT_A_FLOAT, NOT_AN_INTEGER } from '../protocol/error-text.js';
 import { RedisError, type Reply } from '../protocol/reply.js';
 import { GROW_FAST, keyCommand, ONE_KEY } from './command-specs.js';
-import { arg, INT64_MAX, INT64_MIN, integerArg, integerBytes, narrow, parseInteger } from './data-arguments.js';
-import { addLongDoubles, formatLongDouble, type LongDouble, parseLongDouble, ZERO } from './long-double.js';
 
 const OVERFLOW = new RedisError('ERR increment or decrement would overflow');
 

@@ -1,6 +1,8 @@
 /** DUMP and RESTORE, with the payloads of Redis. See docs/guides/redis-import.md. */
 
 import { MIB } from '../../base/limits.js';
+import { arg, isWord, positionArg, STRING_BYTES_MAX } from '../arguments/data-arguments.js';
+import { goneAfter } from '../arguments/expiry-time.js';
 import { COUNT_VALUES, NO_EXPIRY } from '../backend.js';
 import type { KeyCommand } from '../command.js';
 import { Collection } from '../keyspace/collection.js';
@@ -17,8 +19,6 @@ import { writeValue } from '../rdb/write-value.js';
 import { NameSet } from '../types/table/member-ref.js';
 import { MemberTable } from '../types/table/member-table.js';
 import { GROW, keyCommand, ONE_KEY, READ } from './command-specs.js';
-import { arg, isWord, positionArg, STRING_BYTES_MAX } from './data-arguments.js';
-import { goneAfter } from './expiry-time.js';
 import { wholeValueOf } from './object.js';
 
 const DUMP_BYTES_MAX = 1024 * MIB;

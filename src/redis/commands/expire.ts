@@ -1,13 +1,13 @@
 /** Commands that set and read the expiry of keys. */
 
+import { arg, isWord } from '../arguments/data-arguments.js';
+import { goneAfter, lastMsOf, timeArg } from '../arguments/expiry-time.js';
 import { NO_EXPIRY } from '../backend.js';
 import type { KeyCommand } from '../command.js';
 import { EVENT_GENERIC } from '../keyspace/events.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { RedisError, type Reply } from '../protocol/reply.js';
 import { keyCommand, ONE_KEY, READ_FAST, WRITE_FAST } from './command-specs.js';
-import { arg, isWord } from './data-arguments.js';
-import { goneAfter, lastMsOf, timeArg } from './expiry-time.js';
 
 const NX = 1;
 const XX = 2;

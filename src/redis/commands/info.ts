@@ -1,10 +1,10 @@
 /** INFO: metrics in sections. Fields have their Redis names, and those that only NoKV has start with nokv_. */
 
 import type { KeyCounts } from '../backend.js';
+import type { CommandCaller, Client, Server, SessionCommand } from '../client.js';
 import { hostAndPort } from '../group/sentinel.js';
 import { keyCountsOf } from '../keyspace/key-counts.js';
 import { type Reply, VerbatimText } from '../protocol/reply.js';
-import type { CommandCaller, Client, Server, SessionCommand } from '../session/client.js';
 import { REDIS_VERSION } from './connection.js';
 import { reportedMaster } from './sentinel.js';
 import { sessionCommand } from './session-command.js';

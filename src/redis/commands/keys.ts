@@ -1,5 +1,7 @@
 /** Commands on keys of any type: delete, test for existence, rename, move and copy. */
 
+import { arg, isWord } from '../arguments/data-arguments.js';
+import { databaseArg } from '../arguments/database-argument.js';
 import { NO_EXPIRY, type StoredValue } from '../backend.js';
 import type { KeyCommand } from '../command.js';
 import { ChunkedString } from '../keyspace/chunked-string.js';
@@ -10,8 +12,6 @@ import { NO_SUCH_KEY, SYNTAX_ERROR } from '../protocol/error-text.js';
 import { OK, RedisError, type Reply, SimpleString } from '../protocol/reply.js';
 import { kindOf } from '../types/kinds.js';
 import { ALL_ARGUMENTS, GROW, keyCommand, ONE_KEY, READ_FAST, TWO_KEYS, WRITE, WRITE_FAST } from './command-specs.js';
-import { arg, isWord } from './data-arguments.js';
-import { databaseArg } from './database-argument.js';
 
 const SAME_OBJECTS = new RedisError('ERR source and destination objects are the same');
 

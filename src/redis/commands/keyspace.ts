@@ -1,16 +1,16 @@
 /** Commands on all keys: KEYS, SCAN, RANDOMKEY, DBSIZE, FLUSHDB, FLUSHALL, SWAPDB. */
 
 import { MIB } from '../../base/limits.js';
+import { arg, isWord } from '../arguments/data-arguments.js';
+import { int32Arg, isDatabase, NO_SUCH_DATABASE } from '../arguments/database-argument.js';
 import { ALL_KEYS, type Backend, PassedKeys, type StoredValue } from '../backend.js';
 import type { DataCommand } from '../command.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
-import { DATABASES, databaseOf, keyOfRow } from '../keyspace/row-keys.js';
 import { SYNTAX_ERROR } from '../protocol/error-text.js';
 import { MatchBudget, matchesGlob, SLOW_PATTERN } from '../protocol/glob-pattern.js';
 import { OK, RedisError, type Reply } from '../protocol/reply.js';
+import { DATABASES, databaseOf, keyOfRow } from '../rows/row-keys.js';
 import { keyCommand, keyspaceCommand, NO_KEYS, READ, READ_FAST, WRITE, WRITE_FAST } from './command-specs.js';
-import { arg, isWord } from './data-arguments.js';
-import { int32Arg, isDatabase, NO_SUCH_DATABASE } from './database-argument.js';
 import { cursorNumber, patternOf, scanOptionsOf } from './scan-arguments.js';
 
 const FEW_KEYS = 128;

@@ -1,13 +1,13 @@
 /** LCS: the longest common subsequence of two values, its length, or where it lies in both. */
 
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
+import { arg, isWord, positionArg, STRING_BYTES_MAX } from '../arguments/data-arguments.js';
 import type { KeyCommand } from '../command.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { SYNTAX_ERROR } from '../protocol/error-text.js';
 import { RedisError, type Reply, ReplyMap } from '../protocol/reply.js';
 import { spend } from '../time-slice.js';
 import { keyCommand, READ, TWO_KEYS } from './command-specs.js';
-import { arg, isWord, positionArg, STRING_BYTES_MAX } from './data-arguments.js';
 
 interface Options {
   readonly isLength: boolean;

@@ -3,10 +3,10 @@
  * allocator is the heap of V8. What does not exist here, or is not measured, is 0.
  */
 
+import type { ProcessMetrics } from '../client.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
-import { DATABASES } from '../keyspace/row-keys.js';
 import { Double, type Reply, ReplyMap } from '../protocol/reply.js';
-import type { ProcessMetrics } from '../session/client.js';
+import { DATABASES } from '../rows/row-keys.js';
 
 type Field = readonly [name: string, value: Reply];
 

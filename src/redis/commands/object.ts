@@ -1,18 +1,18 @@
 /** OBJECT and MEMORY, which report metadata about a key. */
 
+import { helpSubcommand, integer, type Subcommands, subcommand, word } from '../arguments/arguments.js';
+import { parseInteger } from '../arguments/data-arguments.js';
 import { COUNT_NONE, COUNT_VALUES } from '../backend.js';
 import type { KeyCommand } from '../command.js';
 import { Collection } from '../keyspace/collection.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
-import { rowKeyOf } from '../keyspace/row-keys.js';
 import type { KeyAccess } from '../keyspace/settings.js';
 import type { StringValue } from '../keyspace/string-value.js';
 import { SYNTAX_ERROR } from '../protocol/error-text.js';
 import { OK, RedisError, type Reply, VerbatimText } from '../protocol/reply.js';
+import { rowKeyOf } from '../rows/row-keys.js';
 import { KEY_OVERHEAD_BYTES, kindOf } from '../types/kinds.js';
-import { helpSubcommand, integer, type Subcommands, subcommand, word } from './arguments.js';
 import { AFTER_SUBCOMMAND, keyCommand, READ } from './command-specs.js';
-import { parseInteger } from './data-arguments.js';
 import { type MemoryMetrics, memoryStats } from './memory-stats.js';
 
 type Value = StringValue | Collection;

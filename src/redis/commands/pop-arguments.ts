@@ -1,8 +1,8 @@
 /** The arguments that pops of lists, sets and sorted sets share. */
 
+import { arg, countArg, isWord } from '../arguments/data-arguments.js';
 import { BAD_NUMKEYS, NOT_POSITIVE, SYNTAX_ERROR } from '../protocol/error-text.js';
 import { RedisError } from '../protocol/reply.js';
-import { arg, countArg, isWord } from './data-arguments.js';
 
 const BAD_COUNT = new RedisError('ERR count should be greater than 0');
 

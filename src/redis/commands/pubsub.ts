@@ -1,11 +1,11 @@
 /** The SUBSCRIBE family, PUBSUB and MONITOR. PUBLISH is a data command, see publish.ts. */
 
+import { helpSubcommand, type Subcommands, subcommand } from '../arguments/arguments.js';
+import type { CommandCaller, Client, SessionCommand } from '../client.js';
 import { shown, tooManyArguments } from '../protocol/error-text.js';
 import { MatchBudget, withinMatchTime } from '../protocol/glob-pattern.js';
 import { OK, Pushes, type Reply } from '../protocol/reply.js';
 import type { TopicKind } from '../push/channels.js';
-import type { CommandCaller, Client, SessionCommand } from '../session/client.js';
-import { helpSubcommand, type Subcommands, subcommand } from './arguments.js';
 import { ALL_ARGUMENTS, NO_KEYS } from './command-specs.js';
 import { scriptableCommand, sessionCommand } from './session-command.js';
 

@@ -1,8 +1,8 @@
 /** The arguments of SCAN, HSCAN, SSCAN and ZSCAN. */
 
+import { arg, isWord, parseInteger, positionArg } from '../arguments/data-arguments.js';
 import { SYNTAX_ERROR } from '../protocol/error-text.js';
 import { RedisError } from '../protocol/reply.js';
-import { arg, isWord, parseInteger, positionArg } from './data-arguments.js';
 
 const STAR = 0x2a;
 const COUNT_DEFAULT = 10;

@@ -4,12 +4,12 @@
  * names itself. See docs/guides/redis-sentinel.md.
  */
 
+import { helpSubcommand, type Subcommands } from '../arguments/arguments.js';
+import type { Client, CommandCaller, SessionCommand } from '../client.js';
 import type { Member } from '../group/roster.js';
 import { hostAndPort } from '../group/sentinel.js';
 import { GATEWAY_DOWN } from '../protocol/error-text.js';
 import { NIL_ARRAY, OK, RedisError, type Reply, ReplyMap, SimpleString } from '../protocol/reply.js';
-import type { Client, CommandCaller, SessionCommand } from '../session/client.js';
-import { helpSubcommand, type Subcommands } from './arguments.js';
 import { containerCommand } from './session-command.js';
 
 type Run = (client: Client, args: readonly Buffer[]) => Reply | Promise<Reply>;

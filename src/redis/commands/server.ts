@@ -5,14 +5,14 @@
 
 import { backoffMs } from '../../base/time/backoff.js';
 import { Poller } from '../../base/time/poll.js';
+import { helpSubcommand, integer, type Subcommands, subcommand, word } from '../arguments/arguments.js';
+import type { Client, SessionCommand } from '../client.js';
 import type { CommandFlag } from '../command.js';
 import type { ReplicaCounts } from '../group/cluster-link.js';
 import { hostAndPort } from '../group/sentinel.js';
 import { shown, SYNTAX_ERROR } from '../protocol/error-text.js';
 import { OK, RedisError, type Reply, ReplyMap, SimpleString, VerbatimText } from '../protocol/reply.js';
 import { timeReply } from '../protocol/time-replies.js';
-import type { Client, SessionCommand } from '../session/client.js';
-import { helpSubcommand, integer, type Subcommands, subcommand, word } from './arguments.js';
 import { REDIS_VERSION } from './connection.js';
 import { reportedMaster } from './sentinel.js';
 import { containerCommand, scriptableCommand, sessionCommand } from './session-command.js';

@@ -1,8 +1,8 @@
 /** Helpers that define session commands. */
 
+import { subcommand, type Subcommands } from '../arguments/arguments.js';
+import type { SessionCommand } from '../client.js';
 import type { CommandFlag } from '../command.js';
-import type { SessionCommand } from '../session/client.js';
-import { subcommand, type Subcommands } from './arguments.js';
 import { docsOf } from './command-docs.js';
 
 /** A command without keys. */

@@ -1,5 +1,7 @@
 /** SET and its relatives, and GETEX: values with options of time and condition. */
 
+import { arg, isWord } from '../arguments/data-arguments.js';
+import { futureArg, goneAfter, lastMsOf } from '../arguments/expiry-time.js';
 import { COUNT_NONE, COUNT_VALUES, NO_EXPIRY } from '../backend.js';
 import type { KeyCommand } from '../command.js';
 import { EVENT_EXPIRED, EVENT_GENERIC, EVENT_STRING } from '../keyspace/events.js';
@@ -7,8 +9,6 @@ import type { Keyspace } from '../keyspace/keyspace.js';
 import { SYNTAX_ERROR } from '../protocol/error-text.js';
 import { OK, type Reply } from '../protocol/reply.js';
 import { GROW, GROW_FAST, keyCommand, ONE_KEY, WRITE_FAST } from './command-specs.js';
-import { arg, isWord } from './data-arguments.js';
-import { futureArg, goneAfter, lastMsOf } from './expiry-time.js';
 
 /** The option bits. The expiry options are mutually exclusive. */
 const NX = 1;

@@ -1,6 +1,7 @@
 /** Commands on the bytes of values: whole, several at once, and parts of them. */
 
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
+import { arg, checkStringLength, positionArg } from '../arguments/data-arguments.js';
 import { NO_EXPIRY } from '../backend.js';
 import type { KeyCommand } from '../command.js';
 import { EVENT_GENERIC, EVENT_STRING } from '../keyspace/events.js';
@@ -19,7 +20,6 @@ import {
   READ_FAST,
   WRITE_FAST,
 } from './command-specs.js';
-import { arg, checkStringLength, positionArg } from './data-arguments.js';
 import { setString } from './set.js';
 
 function get(keyspace: Keyspace, args: readonly Buffer[]): Reply {

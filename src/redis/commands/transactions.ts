@@ -1,9 +1,9 @@
 /** MULTI, EXEC, DISCARD, WATCH and UNWATCH. The execution itself is in session/execute-transaction.ts. */
 
 import { type Stamp, watchName } from '../backend.js';
-import { rowKeyOf } from '../keyspace/row-keys.js';
+import type { Client, SessionCommand } from '../client.js';
 import { OK, RedisError, type Reply } from '../protocol/reply.js';
-import type { Client, SessionCommand } from '../session/client.js';
+import { rowKeyOf } from '../rows/row-keys.js';
 import { sessionCommand } from './session-command.js';
 
 function multi({ transaction }: Client): Reply {

@@ -1,12 +1,12 @@
 /** WAITAOF, which makes the earlier writes of a client survive a power loss, whatever `appendfsync` says. */
 
+import { arg, countArg, positionArg } from '../arguments/data-arguments.js';
+import { timeoutArg } from '../arguments/timeout-argument.js';
 import { ALL_KEYS } from '../backend.js';
+import type { Client, SessionCommand } from '../client.js';
 import { NOT_POSITIVE } from '../protocol/error-text.js';
 import { RedisError, type Reply } from '../protocol/reply.js';
-import type { Client, SessionCommand } from '../session/client.js';
-import { arg, countArg, positionArg } from './data-arguments.js';
 import { sessionCommand } from './session-command.js';
-import { timeoutArg } from './timeout-argument.js';
 
 const WAIT = Buffer.from('wait');
 const BAD_LOCAL = new RedisError('ERR value is out of range, value must between 0 and 1');

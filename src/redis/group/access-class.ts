@@ -5,7 +5,7 @@
  */
 
 import { crc32Of } from '../../base/bytes/crc32.js';
-import type { GatewayConfig } from '../config.js';
+import type { GatewayConfig } from '../config/config.js';
 import { isLoopback } from './loopback.js';
 
 /** What a listener requires: no TLS, TLS, or TLS with a client certificate. */

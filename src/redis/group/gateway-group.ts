@@ -9,8 +9,8 @@
  */
 
 import type { Clock, Log, Timer } from '../../base/env.js';
-import { word } from '../commands/arguments.js';
-import type { GatewayConfig } from '../config.js';
+import { word } from '../arguments/arguments.js';
+import type { GatewayConfig } from '../config/config.js';
 import { RedisError, type Reply } from '../protocol/reply.js';
 import type { Broker } from '../push/broker.js';
 import type { ScanCursors } from '../scan-cursors.js';

@@ -5,7 +5,7 @@
  */
 
 import type { Clock, Log } from '../../base/env.js';
-import type { GatewayConfig } from '../config.js';
+import type { GatewayConfig } from '../config/config.js';
 import type { Broker } from '../push/broker.js';
 import type { SharedRows } from './cluster-link.js';
 import { Election } from './election.js';

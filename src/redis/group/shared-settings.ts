@@ -12,7 +12,7 @@
  */
 
 import type { Clock, Log } from '../../base/env.js';
-import type { GatewayConfig, SettingChange } from '../config.js';
+import type { GatewayConfig, SettingChange } from '../config/config.js';
 import { decodeJson, encodeJson, type SharedState } from './shared-state.js';
 
 const NAME = 'settings';

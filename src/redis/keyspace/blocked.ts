@@ -1,7 +1,7 @@
 /** Describes what a blocking command waits for when it cannot answer yet. */
 
 import type { Reply } from '../protocol/reply.js';
-import type { CollectionType } from './head.js';
+import type { CollectionType } from '../rows/head.js';
 
 export interface Blocked {
   /** The command runs again when one of these keys changes and has this type. */

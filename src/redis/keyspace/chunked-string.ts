@@ -12,11 +12,11 @@
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { pooledBytes } from '../../base/bytes/pooled-bytes.js';
 import { KIB } from '../../base/limits.js';
+import { CHUNKED_PREFIX, encodeHead } from '../rows/head.js';
+import { requireIntact } from '../rows/intact.js';
 import { spend } from '../time-slice.js';
-import { portionsOf } from '../types/portions.js';
 import type { Collection } from './collection.js';
-import { CHUNKED_PREFIX, encodeHead } from './head.js';
-import { requireIntact } from './intact.js';
+import { portionsOf } from './portions.js';
 import type { Piece, StringDraft } from './string-value.js';
 
 /**

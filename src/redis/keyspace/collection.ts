@@ -17,7 +17,7 @@ import { assert } from '../../base/assert.js';
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { NO_EXPIRY, type StoredValue, type View } from '../backend.js';
 import { RedisError } from '../protocol/reply.js';
-import { elementKey, elementSpan, newCollectionId } from './element-keys.js';
+import { elementKey, elementSpan, newCollectionId } from '../rows/element-keys.js';
 import {
   allocateHead,
   bodyOfHead,
@@ -26,7 +26,7 @@ import {
   HEAD_BYTES_MAX,
   idOfHead,
   type ValueType,
-} from './head.js';
+} from '../rows/head.js';
 import { ROW_BYTES } from './memory-guard.js';
 import { fieldDueKey, giveUpRows, moveDue, setHint, setOwner } from './ownership.js';
 import { canWrite, expectWrites } from './write-limit.js';

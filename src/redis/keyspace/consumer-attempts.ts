@@ -4,7 +4,7 @@
  * transactions that watch the stream.
  */
 
-import { keyId } from '../cache/key-id.js';
+import { keyId } from '../rows/key-id.js';
 
 /** At least this many of the most recent consumers are remembered. */
 const CONSUMERS_MAX = 64 * 1024;

@@ -1,6 +1,6 @@
 /** What commands tell the server about keys: keyspace events, and keys that blocked clients may wait for. */
 
-import type { ValueType } from './head.js';
+import type { ValueType } from '../rows/head.js';
 
 /** Classes of events, as in the setting notify-keyspace-events. Bits. */
 export const EVENT_GENERIC = 1;

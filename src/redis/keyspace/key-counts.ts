@@ -1,7 +1,7 @@
 /** Key counts for reports to operators. On a large cluster they may be stale. */
 
 import { ALL_KEYS, type Backend, type KeyCounts, type KeyspaceView } from '../backend.js';
-import { DATABASES } from './row-keys.js';
+import { DATABASES } from '../rows/row-keys.js';
 
 /** Returns the counts of each database. */
 export function keyCountsOf(backend: Backend): readonly KeyCounts[] | Promise<readonly KeyCounts[]> {

@@ -7,16 +7,10 @@
  */
 
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
-import type { Guard } from '../acl/guard.js';
 import { COUNT_NONE, type KeyspaceView, NO_EXPIRY, type StoredValue, type View } from '../backend.js';
 import type { Postponed } from '../postponed.js';
 import { BorrowedBytes, kept, RedisError } from '../protocol/reply.js';
 import type { Protocol } from '../protocol/resp-writer.js';
-import { ELEMENT_STEPS, spend, spendOnRow } from '../time-slice.js';
-import type { Blocked } from './blocked.js';
-import { ChunkedString, emptyChunkedHead, PLAIN_BYTES_MAX } from './chunked-string.js';
-import { Collection, type CollectionHost } from './collection.js';
-import { EVENT_KEY_MISS, EVENT_NEW, type KeyspaceListener } from './events.js';
 import {
   bodyOfHead,
   type CollectionType,
@@ -26,10 +20,16 @@ import {
   isHead,
   typeOfValue,
   type ValueType,
-} from './head.js';
+} from '../rows/head.js';
+import { rowKeyOf } from '../rows/row-keys.js';
+import { ELEMENT_STEPS, spend, spendOnRow } from '../time-slice.js';
+import type { Blocked } from './blocked.js';
+import { ChunkedString, emptyChunkedHead, PLAIN_BYTES_MAX } from './chunked-string.js';
+import { Collection, type CollectionHost } from './collection.js';
+import { EVENT_KEY_MISS, EVENT_NEW, type KeyspaceListener } from './events.js';
+import type { Guard } from './guard.js';
 import { MemoryGuard, ROW_BYTES } from './memory-guard.js';
 import { giveUpRows, moveDue, setOwner } from './ownership.js';
-import { rowKeyOf } from './row-keys.js';
 import { DEFAULT_SETTINGS, type KeyspaceSettings } from './settings.js';
 import { PlainDraft, PlainString, type StringDraft, type StringValue } from './string-value.js';
 
@@ -75,7 +75,7 @@ export class Keyspace implements CollectionHost {
   finalRow: Uint8Array | undefined = undefined;
   /** The size of the rows that this closure has handled, each with ROW_BYTES of overhead. */
   rowBytes = 0;
-  /** The limit on `rowBytes` of a command that can continue in steps (large-reads/run-single.ts), or 0 for no limit. */
+  /** The limit on `rowBytes` of a command that can continue in steps (run-single.ts), or 0 for no limit. */
   rowBytesMax = 0;
   readonly listener: KeyspaceListener | undefined;
   readonly settings: KeyspaceSettings;

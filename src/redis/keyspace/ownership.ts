@@ -14,8 +14,15 @@
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { pooledBytes } from '../../base/bytes/pooled-bytes.js';
 import { NO_EXPIRY, type View } from '../backend.js';
-import { isLocalId, SERIAL_BYTES } from './element-keys.js';
-import { DUE_ROWS, FIELD_DUE_ROWS, isInSection, LOCAL_OWNER_ROWS, OWNER_ROWS, SECTION_BYTES } from './row-keys.js';
+import { isLocalId, SERIAL_BYTES } from '../rows/element-keys.js';
+import {
+  DUE_ROWS,
+  FIELD_DUE_ROWS,
+  isInSection,
+  LOCAL_OWNER_ROWS,
+  OWNER_ROWS,
+  SECTION_BYTES,
+} from '../rows/row-keys.js';
 
 const OWNED = Uint8Array.of(0x6b);
 

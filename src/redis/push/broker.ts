@@ -4,7 +4,7 @@
  */
 
 import type { CommitSignal } from '../backend.js';
-import type { ClientMemory } from '../client-memory.js';
+import type { ClientMemory } from '../client/client-memory.js';
 import { EVENT_EXPIRED } from '../keyspace/events.js';
 import { partlyDone } from '../partly-done.js';
 import { RedisError } from '../protocol/reply.js';

@@ -5,7 +5,7 @@
 
 import { MIB } from '../../base/limits.js';
 import { type CommitSignal, watchName } from '../backend.js';
-import { type ClientMemory, MemoryAccount } from '../client-memory.js';
+import { type ClientMemory, MemoryAccount } from '../client/client-memory.js';
 import { MatchBudget } from '../protocol/glob-pattern.js';
 import { RedisError } from '../protocol/reply.js';
 import type { Message } from '../relay.js';

@@ -4,11 +4,11 @@
  */
 
 import { GIB, MIB } from '../../base/limits.js';
-import type { WaitQueue, WaitQueues } from '../blocking/wait-queues.js';
 import type { KeyspaceListener, NamedCommand } from '../keyspace/events.js';
-import type { ValueType } from '../keyspace/head.js';
 import { RedisError } from '../protocol/reply.js';
 import type { Message } from '../relay.js';
+import type { ValueType } from '../rows/head.js';
+import type { WaitQueue, WaitQueues } from '../waiters/wait-queues.js';
 import type { Broker } from './broker.js';
 import { monitorLine, type Monitors } from './monitors.js';
 

@@ -13,8 +13,8 @@ import {
   EVENT_STRING,
   EVENT_ZSET,
 } from '../keyspace/events.js';
-import { databaseOf, keyOfRow } from '../keyspace/row-keys.js';
 import type { Message } from '../relay.js';
+import { databaseOf, keyOfRow } from '../rows/row-keys.js';
 
 /** This class is accepted, but such events never occur. */
 const EVENT_MODULE = 1 << 13;

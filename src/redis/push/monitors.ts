@@ -2,7 +2,7 @@
 
 import type { Clock } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
-import { word } from '../commands/arguments.js';
+import { word } from '../arguments/arguments.js';
 import type { NamedCommand } from '../keyspace/events.js';
 import { SimpleString } from '../protocol/reply.js';
 import type { Receiver } from './receiver.js';

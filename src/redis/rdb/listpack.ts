@@ -8,7 +8,7 @@
  *   f1 to f4   integer of 2 to 8 bytes   f0       string, length u32
  */
 
-import { integerBytes } from '../commands/data-arguments.js';
+import { integerBytes } from '../arguments/data-arguments.js';
 import { check } from './format.js';
 import { RdbInput } from './rdb-input.js';
 import { fitsBits, RdbOutput } from './rdb-output.js';

@@ -4,7 +4,7 @@
  */
 
 import { bufferOver } from '../../base/bytes/bytes.js';
-import { integerBytes, narrow, STRING_BYTES_MAX } from '../commands/data-arguments.js';
+import { integerBytes, narrow, STRING_BYTES_MAX } from '../arguments/data-arguments.js';
 import { check, PREFIX, RdbError } from './format.js';
 import { expandLzf } from './lzf.js';
 

@@ -2,7 +2,7 @@
 
 import { ByteWriter } from '../../base/bytes/byte-writer.js';
 import { bufferOver } from '../../base/bytes/bytes.js';
-import { parseInteger } from '../commands/data-arguments.js';
+import { parseInteger } from '../arguments/data-arguments.js';
 import { PREFIX } from './format.js';
 
 export class RdbOutput extends ByteWriter {

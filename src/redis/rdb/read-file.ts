@@ -4,7 +4,7 @@
  *   "REDIS" and 4 digits, or "VALKEY" and 3 | opcodes and keys | 0xff | checksum, or zeros when there is none
  */
 
-import { clamp } from '../commands/data-arguments.js';
+import { clamp } from '../arguments/data-arguments.js';
 import { Crc64, CRC64_BYTES } from './crc64.js';
 import { check, CHECKSUM_VERSION, isKnownVersion, OPCODE, RdbError } from './format.js';
 import type { Item, Unsupported } from './items.js';

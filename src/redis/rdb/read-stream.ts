@@ -8,7 +8,7 @@
  */
 
 import { compareArrays, compareBytes } from '../../base/bytes/bytes.js';
-import { clamp } from '../commands/data-arguments.js';
+import { clamp } from '../arguments/data-arguments.js';
 import { NEVER_ACTIVE } from '../types/stream/consumers.js';
 import { check, STREAM_ID_BYTES } from './format.js';
 import {

@@ -1,6 +1,6 @@
 /** Parses one value of RDB, of any type and encoding, into items (items.ts). Every parser throws RdbError. */
 
-import { parseInteger } from '../commands/data-arguments.js';
+import { parseInteger } from '../arguments/data-arguments.js';
 import { FIELD_LAST_MS_MAX } from '../types/table/field-expiries.js';
 import { check, RdbError, TYPE, VALKEY_VERSION } from './format.js';
 import type { FieldItem, Item, Unsupported } from './items.js';

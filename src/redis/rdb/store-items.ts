@@ -1,8 +1,8 @@
 /** Stores the items of a value (items.ts) under a key: all at once, or in portions. */
 
 import { KIB, MIB } from '../../base/limits.js';
+import { goneAfter } from '../arguments/expiry-time.js';
 import { NO_EXPIRY } from '../backend.js';
-import { goneAfter } from '../commands/expiry-time.js';
 import type { Collection } from '../keyspace/collection.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { List } from '../types/list/list.js';

@@ -3,12 +3,12 @@
  * them.
  */
 
+import { lastMsOf } from '../arguments/expiry-time.js';
 import { NO_EXPIRY } from '../backend.js';
-import { lastMsOf } from '../commands/expiry-time.js';
 import type { Collection } from '../keyspace/collection.js';
-import type { CollectionType } from '../keyspace/head.js';
+import { portionsOf } from '../keyspace/portions.js';
+import type { CollectionType } from '../rows/head.js';
 import { List } from '../types/list/list.js';
-import { portionsOf } from '../types/portions.js';
 import type { GroupData } from '../types/stream/group.js';
 import { msOf, seqOf, type StreamId } from '../types/stream/stream-id.js';
 import { Stream } from '../types/stream/stream.js';

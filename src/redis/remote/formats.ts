@@ -5,10 +5,10 @@
  */
 
 import { type CommandSpec, isEval, isScript } from '../command.js';
-import type { ValueType } from '../keyspace/head.js';
 import type { Reply } from '../protocol/reply.js';
 import type { Protocol } from '../protocol/resp-writer.js';
 import type { TopicKind } from '../push/channels.js';
+import type { ValueType } from '../rows/head.js';
 
 export const TRACKS_NOTHING = 0;
 export const TRACKS_WRITES = 1;

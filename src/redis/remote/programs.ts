@@ -4,16 +4,16 @@
  * the leader runs it.
  */
 
-import { NotServed, Waiter, type WaitingClient } from '../blocking/waiter.js';
 import { type ClosureCommand, type DataCommand, isScript, runData } from '../command.js';
 import type { Blocked } from '../keyspace/blocked.js';
-import type { CollectionType, ValueType } from '../keyspace/head.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { LargeRead } from '../large-reads/large-read.js';
-import { runSingle } from '../large-reads/run-single.js';
 import type { Reply } from '../protocol/reply.js';
-import { runQueued } from '../session/run-queued.js';
-import { ABANDONED, type Divide } from './remote-run.js';
+import { ABANDONED, type Divide } from '../remote-run.js';
+import type { CollectionType, ValueType } from '../rows/head.js';
+import { runSingle } from '../run-single.js';
+import { NotServed, Waiter, type WaitingClient } from '../waiters/waiter.js';
+import { runQueued } from './run-queued.js';
 
 // The kinds are part of the protocol between gateways and stores.
 const COMMAND = 0;

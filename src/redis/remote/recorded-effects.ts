@@ -6,8 +6,9 @@
 import { MIB } from '../../base/limits.js';
 import type { ClosureCommand } from '../command.js';
 import type { KeyspaceListener } from '../keyspace/events.js';
-import type { ValueType } from '../keyspace/head.js';
 import { matchesGlob } from '../protocol/glob-pattern.js';
+import { ABANDONED } from '../remote-run.js';
+import type { ValueType } from '../rows/head.js';
 import {
   type ContextValue,
   EFFECT_COLLECTION,
@@ -17,7 +18,6 @@ import {
   type EffectValue,
   mayRunAtLeader,
 } from './formats.js';
-import { ABANDONED } from './remote-run.js';
 
 /** A run that publishes more is left to the gateway. */
 const PUBLISHED_BYTES_MAX = MIB;

@@ -1,8 +1,8 @@
 /** The replies that other clients get while a slow script is paused (slow-scripts.ts). */
 
-import { word } from '../commands/arguments.js';
+import { word } from '../arguments/arguments.js';
+import type { Client, Entry } from '../client.js';
 import { OK, RedisError, type Reply, ReplyMap } from '../protocol/reply.js';
-import type { Client, Entry } from '../session/client.js';
 import { statsReply } from './functions/function-subcommands.js';
 import type { SlowScripts } from './slow-scripts.js';
 

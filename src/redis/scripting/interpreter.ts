@@ -9,6 +9,7 @@
 
 import { KIB, MIB } from '../../base/limits.js';
 import { RedisError, type Reply } from '../protocol/reply.js';
+import type { Script } from '../script.js';
 import { CompiledLibraries } from './functions/compiled-libraries.js';
 import type { FunctionCall, FunctionInfo, LibraryCode } from './functions/library.js';
 import { lineOf, popReply } from './lua-to-reply.js';
@@ -34,7 +35,6 @@ import { compileSource, openStandardLibrary } from './lua/standard-library.js';
 import { openStruct } from './lua/struct.js';
 import { type LibraryHost, openRedis, type ScriptCalls } from './redis-library.js';
 import { pushReply } from './reply-to-lua.js';
-import type { Script } from './script.js';
 
 /** The memory of WebAssembly never shrinks: an interpreter that has grown beyond this is dropped. */
 const HEAP_BYTES_KEPT = 64 * MIB;

@@ -3,8 +3,8 @@
  * fetched yet.
  */
 
+import type { Script } from '../script.js';
 import type { FunctionCall } from './functions/library.js';
-import type { Script } from './script.js';
 
 export class Invocation {
   /** The runs so far, and their time. */

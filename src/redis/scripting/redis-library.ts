@@ -1,8 +1,8 @@
 /** The `redis` table of scripts, and `os`, which has only `clock`. */
 
 import type { LogLevel } from '../../base/env.js';
+import { integerBytes } from '../arguments/data-arguments.js';
 import { REDIS_VERSION } from '../commands/connection.js';
-import { integerBytes } from '../commands/data-arguments.js';
 import { formatShortest } from '../protocol/float-text.js';
 import { RedisError, type Reply } from '../protocol/reply.js';
 import type { Protocol } from '../protocol/resp-writer.js';

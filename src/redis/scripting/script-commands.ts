@@ -3,10 +3,10 @@
  * MULTI.
  */
 
+import { helpSubcommand, subcommand, type Subcommands, word } from '../arguments/arguments.js';
+import { arg, positionArg } from '../arguments/data-arguments.js';
 import type { CommandFlag, DataCommand, KeyCommand } from '../command.js';
-import { helpSubcommand, subcommand, type Subcommands, word } from '../commands/arguments.js';
 import { keyCommand, NO_KEYS } from '../commands/command-specs.js';
-import { arg, positionArg } from '../commands/data-arguments.js';
 import { numKeysAt } from '../key-positions.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { OK, RedisError, type Reply } from '../protocol/reply.js';

@@ -7,12 +7,13 @@
 
 import type { Log } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
-import { OUT_OF_MEMORY } from '../cache/admission.js';
+import { OUT_OF_MEMORY } from '../commands/size-admission.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { OVERSIZED } from '../oversized.js';
 import { ownArguments } from '../protocol/own-arguments.js';
 import { AbortedError, RedisError, type Reply } from '../protocol/reply.js';
 import { MicrosecondCounter } from '../protocol/time-replies.js';
+import type { Script } from '../script.js';
 import { sliceLeftMs } from '../time-slice.js';
 import type { FunctionCall, LibraryCode, LoadedLibrary } from './functions/library.js';
 import { Interpreter, type InterpreterKind } from './interpreter.js';
@@ -20,7 +21,6 @@ import type { Invocation } from './invocation.js';
 import { compileLua, isCrash, type LuaCode, OutOfMemory, type ScriptLimits, scriptLimitsOf } from './lua/machine.js';
 import type { ScriptCalls } from './redis-library.js';
 import { LOG_LINES_MAX, type RunHost, ScriptRun, type ScriptServer } from './script-run.js';
-import type { Script } from './script.js';
 import { SlowRun, SlowScripts } from './slow-scripts.js';
 
 /**

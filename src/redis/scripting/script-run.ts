@@ -1,17 +1,17 @@
 /** One run of a script, outside the interpreter: the commands that it calls, and their statistics. */
 
 import type { Log, LogLevel } from '../../base/env.js';
-import { Denial } from '../acl/denial.js';
+import { subcommandFault } from '../arguments/arguments.js';
+import { databaseArg } from '../arguments/database-argument.js';
 import { type Backend, COUNT_NONE } from '../backend.js';
-import { OUT_OF_MEMORY, touchKeys } from '../cache/admission.js';
+import type { Entry, Server, SessionCommand } from '../client.js';
 import { type CommandSpec, runData } from '../command.js';
-import { subcommandFault } from '../commands/arguments.js';
-import { databaseArg } from '../commands/database-argument.js';
+import { OUT_OF_MEMORY, touchKeys } from '../commands/size-admission.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
+import { Denial } from '../protocol/denial.js';
 import { OK, RedisError, type Reply } from '../protocol/reply.js';
 import type { Protocol } from '../protocol/resp-writer.js';
 import { timeReply } from '../protocol/time-replies.js';
-import type { Entry, Server, SessionCommand } from '../session/client.js';
 import { CopyBudget } from './copy-budget.js';
 import type { Invocation } from './invocation.js';
 import type { ScriptLimits } from './lua/machine.js';

@@ -5,14 +5,14 @@
 
 import type { Log } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
+import type { ScriptMetrics } from '../client.js';
 import { type CommandSpec, isEval, isScript } from '../command.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
-import type { ScriptMetrics } from '../session/client.js';
+import { parseScript, type Script } from '../script.js';
 import type { LibraryLoader } from './functions/function-subcommands.js';
 import type { LibraryCode, LoadedLibrary } from './functions/library.js';
 import { ScriptEngine, type ScriptTools } from './script-engine.js';
 import type { ScriptServer } from './script-run.js';
-import { parseScript, type Script } from './script.js';
 
 export const SHA_DIGITS = 40;
 

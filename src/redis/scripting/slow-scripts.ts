@@ -5,7 +5,7 @@
  */
 
 import type { Clock, Log } from '../../base/env.js';
-import type { GatewayConfig } from '../config.js';
+import type { GatewayConfig } from '../config/config.js';
 import { Postponed } from '../postponed.js';
 import { RedisError } from '../protocol/reply.js';
 import type { LibraryCounts } from './functions/library.js';

@@ -1,10 +1,10 @@
 /** The per-connection settings that a client can change and that RESET restores. */
 
+import type { ReplyMode } from '../client.js';
+import { Handshake } from '../client/handshake.js';
 import type { Protocol } from '../protocol/resp-writer.js';
 import type { Subscriptions } from '../push/channels.js';
 import type { Tracker } from '../tracking/tracker.js';
-import type { ReplyMode } from './client.js';
-import { Handshake } from './handshake.js';
 
 export class ClientState {
   db = 0;

@@ -3,27 +3,27 @@
  * store, and hands each reply to replies.ts.
  */
 
-import { Denial } from '../acl/denial.js';
 import type { CommitSignal } from '../backend.js';
-import { Waiter } from '../blocking/waiter.js';
-import { touchKeys } from '../cache/admission.js';
+import type { Client, Entry, SessionCommand } from '../client.js';
 import type { Work } from '../closure-runner.js';
 import { type DataCommand, type KeyspaceCommand, runData } from '../command.js';
+import { touchKeys } from '../commands/size-admission.js';
 import { hasBlockOption } from '../commands/stream/read-arguments.js';
 import { keyArguments, keysOf } from '../key-positions.js';
 import type { Blocked } from '../keyspace/blocked.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { LargeRead } from '../large-reads/large-read.js';
-import { firstStepOf, runSingle } from '../large-reads/run-single.js';
 import { Postponed } from '../postponed.js';
+import { Denial } from '../protocol/denial.js';
 import { unknownCommand } from '../protocol/error-text.js';
 import { ownArguments } from '../protocol/own-arguments.js';
 import { kept, QUEUED, RedisError, type Reply } from '../protocol/reply.js';
 import { monitorLine } from '../push/monitors.js';
 import { blockingProgram, commandProgram } from '../remote/programs.js';
+import { firstStepOf, runSingle } from '../run-single.js';
 import { busyReply } from '../scripting/busy-reply.js';
+import { Waiter } from '../waiters/waiter.js';
 import { isHttp } from './admission.js';
-import type { Client, Entry, SessionCommand } from './client.js';
 import { HOLD_BARRIER, HOLD_BLOCKED } from './holds.js';
 import { ReadGroups } from './read-groups.js';
 import { refusalOf } from './refusal.js';

@@ -4,19 +4,19 @@
  * positions.
  */
 
-import type { Denial } from '../acl/denial.js';
+import { selectedDatabase } from '../arguments/database-argument.js';
 import { ALL_KEYS, type Backend, CHANGED } from '../backend.js';
+import type { Client, Command, Entry, SessionCommand } from '../client.js';
+import type { QueuedCommand } from '../client/transaction.js';
 import type { ClosureRunner } from '../closure-runner.js';
-import { selectedDatabase } from '../commands/database-argument.js';
 import { keysOf } from '../key-positions.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
+import type { Denial } from '../protocol/denial.js';
 import { NIL_ARRAY, RedisError, type Reply } from '../protocol/reply.js';
 import { monitorLine } from '../push/monitors.js';
 import { transactionProgram } from '../remote/programs.js';
+import { runQueued } from '../remote/run-queued.js';
 import type { Scripts } from '../scripting/scripts.js';
-import type { Client, Command, Entry, SessionCommand } from './client.js';
-import { runQueued } from './run-queued.js';
-import type { QueuedCommand } from './transaction.js';
 
 const EXEC = { name: 'exec', flags: [] };
 const RIGHTS_CHANGED =

@@ -3,12 +3,12 @@
  * (`Backend.prefetch`).
  */
 
+import { selectedDatabase } from '../arguments/database-argument.js';
 import type { View } from '../backend.js';
+import type { Client, Command } from '../client.js';
 import { runData } from '../command.js';
-import { selectedDatabase } from '../commands/database-argument.js';
 import { keyArguments } from '../key-positions.js';
 import { Keyspace } from '../keyspace/keyspace.js';
-import type { Client, Command } from './client.js';
 import { refusalOf } from './refusal.js';
 
 type Closure = (view: View) => unknown;

@@ -6,13 +6,13 @@
  */
 
 import { type Backend, type CommitSignal, UNSETTLED } from '../backend.js';
-import type { WaitQueues } from '../blocking/wait-queues.js';
+import type { Client, Entry, Server } from '../client.js';
 import { EVENT_KEY_MISS } from '../keyspace/events.js';
 import { OK, type RedisError, type Reply } from '../protocol/reply.js';
 import type { RespReader } from '../protocol/resp-reader.js';
 import type { RespWriter } from '../protocol/resp-writer.js';
 import type { Scripts } from '../scripting/scripts.js';
-import type { Client, Entry, Server } from './client.js';
+import type { WaitQueues } from '../waiters/wait-queues.js';
 
 /** The number of reply bytes after which the output is sent without waiting for the end of the turn. */
 export const TURN_BYTES_MAX = 256 * 1024;

@@ -1,10 +1,10 @@
 /** Decides whether a client may run or queue a command now. The checks are in the same order as in Redis. */
 
-import { isDeniedWhenFull, OUT_OF_MEMORY } from '../cache/admission.js';
-import { subcommandError, subcommandFault } from '../commands/arguments.js';
+import { subcommandError, subcommandFault } from '../arguments/arguments.js';
+import type { Client, Entry } from '../client.js';
+import { isDeniedWhenFull, OUT_OF_MEMORY } from '../commands/size-admission.js';
 import { ASTRAY, NOAUTH, shown, wrongArity } from '../protocol/error-text.js';
 import { RedisError } from '../protocol/reply.js';
-import type { Client, Entry } from './client.js';
 
 const FOR_SUBSCRIBERS = /^([ps]?(un)?subscribe|ping|quit|reset)$/;
 const WITH_SUBCOMMANDS =

@@ -8,12 +8,12 @@
 
 import type { Clock } from '../../base/env.js';
 import type { CommitSignal } from '../backend.js';
-import type { GatewayConfig } from '../config.js';
+import type { Client, Entry } from '../client.js';
+import type { GatewayConfig } from '../config/config.js';
 import { Keyspace } from '../keyspace/keyspace.js';
 import { LargeRead } from '../large-reads/large-read.js';
 import { Steps, type StepsHost, type StepPacer } from '../large-reads/steps.js';
 import { kept, OK, Pushes, RedisError, type Reply, type ReplyPart } from '../protocol/reply.js';
-import type { Client, Entry } from './client.js';
 import { HOLD_BARRIER, HOLD_QUEUE } from './holds.js';
 import { heldBytesOf, type ReplyOwner, ReplyQueue, type ReplySlot } from './reply-queue.js';
 import type { SessionHost } from './session-host.js';

@@ -1,13 +1,13 @@
 /** The services that a session needs from its gateway. */
 
-import type { ClientMemory } from '../client-memory.js';
+import type { Client, Entry, Server } from '../client.js';
+import type { ClientMemory } from '../client/client-memory.js';
+import type { OutputBudget } from '../client/client-output.js';
 import type { StepPacer } from '../large-reads/steps.js';
 import type { NameCache } from '../protocol/name-cache.js';
 import type { RedisError } from '../protocol/reply.js';
 import type { RespWriter } from '../protocol/resp-writer.js';
 import type { Scripts } from '../scripting/scripts.js';
-import type { OutputBudget } from './client-output.js';
-import type { Client, Entry, Server } from './client.js';
 import type { TransactionHost } from './execute-transaction.js';
 import type { QuickPath } from './quick-path.js';
 import type { SlotPool } from './reply-queue.js';

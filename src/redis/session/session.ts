@@ -12,21 +12,22 @@
  */
 
 import type { Connection, ConnectionHandler } from '../../base/env.js';
-import type { Guard } from '../acl/guard.js';
 import { DEFAULT_LOGIN, type Login } from '../acl/login.js';
 import type { Rights } from '../acl/rights.js';
 import type { CommitSignal, Prefetch } from '../backend.js';
-import { mayAddData } from '../cache/admission.js';
 import type { SizeLimit } from '../cache/size-limit.js';
-import { MemoryAccount } from '../client-memory.js';
+import type { Command, Entry } from '../client.js';
+import { MemoryAccount } from '../client/client-memory.js';
+import { ClientOutput, UNREAD_BYTES_MAX, UNREAD_MS_MAX } from '../client/client-output.js';
+import { Transaction } from '../client/transaction.js';
 import { isScript } from '../command.js';
+import { mayAddData } from '../commands/size-admission.js';
+import type { Guard } from '../keyspace/guard.js';
 import { ownArguments } from '../protocol/own-arguments.js';
 import { RedisError, type Reply } from '../protocol/reply.js';
 import { ARGUMENTS_MAX, RespReader } from '../protocol/resp-reader.js';
 import { Backlog } from '../push/push-limit.js';
-import { ClientOutput, UNREAD_BYTES_MAX, UNREAD_MS_MAX } from './client-output.js';
 import { ClientState } from './client-state.js';
-import type { Command, Entry } from './client.js';
 import { type DispatchedClient, Dispatcher } from './dispatcher.js';
 import { runTransaction } from './execute-transaction.js';
 import {
@@ -44,7 +45,6 @@ import { TURN_BYTES_MAX } from './quick-path.js';
 import { type RepliedClient, Replies } from './replies.js';
 import type { ReplyQueue } from './reply-queue.js';
 import type { SessionHost } from './session-host.js';
-import { Transaction } from './transaction.js';
 
 /** The maximum input that is buffered behind a blocked command. */
 const BLOCKED_INPUT_BYTES_MAX = 64 * 1024 * 1024;

@@ -5,7 +5,7 @@
 
 import { crc32Of } from '../../base/bytes/crc32.js';
 import { type StoredValue, watchName } from '../backend.js';
-import { isHead } from '../keyspace/head.js';
+import { isHead } from '../rows/head.js';
 
 const SLOTS = 16_384;
 const FINGERPRINT_BYTES_MAX = 256;

@@ -15,8 +15,8 @@ import {
   type StoredValue,
   watchName,
 } from '../backend.js';
-import type { PageCache } from '../keyspace/page-cache.js';
-import type { BoundedSpan } from '../keyspace/row-keys.js';
+import type { PageCache } from '../rows/page-cache.js';
+import type { BoundedSpan } from '../rows/row-keys.js';
 import { type Fingerprint, fingerprintOf } from './recent-changes.js';
 
 export interface Read {

@@ -1,6 +1,6 @@
 /** What the commands on keys of any type need of each type of collection. */
 
-import type { CollectionType } from '../keyspace/head.js';
+import type { CollectionType } from '../rows/head.js';
 import type { CollectionKind } from './collection-kind.js';
 import { List } from './list/list.js';
 import { sampledSize } from './sampled-size.js';

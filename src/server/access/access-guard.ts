@@ -18,7 +18,7 @@ import { hiddenRange } from '../../base/hidden-bounds.js';
 import { containsKey } from '../../base/key-range.js';
 import { wallMsOf } from '../../base/time/timestamp.js';
 import { viewWithoutKeys } from '../../cluster/pd/dashboard/hidden-keys.js';
-import type { OpenedStore } from '../../cluster/raftstore/lifecycle/open-store.js';
+import type { OpenedStore } from '../../cluster/raftstore/open-store.js';
 import type { Peer } from '../../cluster/raftstore/peer.js';
 import { WAITS_TO_BE_ADDED } from '../../cluster/raftstore/region/bootstrap-agreement.js';
 import { latestTimestampOf, SKEW_MS_MAX } from '../../cluster/raftstore/request-checks.js';

@@ -8,7 +8,7 @@ import { CATALOG_KEY } from '../../base/auth/catalog-codec.js';
 import type { KeySet, Permissions } from '../../base/auth/permissions.js';
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { containsKey, isEmptyRange, type RowRange } from '../../base/key-range.js';
-import { isMarkerPutOf } from '../../cluster/raftstore/changefeed/log-marker.js';
+import { isMarkerPutOf } from '../../cluster/raftstore/log-backup/log-marker.js';
 import type { Call, Request } from '../../cluster/rpc/messages/calls.js';
 import { type ClusterRecord, mergeRecords } from '../../cluster/rpc/messages/cluster-record.js';
 import type { Unchanged, WriteCall } from '../../cluster/rpc/messages/kv.js';

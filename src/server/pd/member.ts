@@ -9,7 +9,7 @@ import type { StoreCaller } from '../../cluster/pd/operator-controller.js';
 import { pdRegion } from '../../cluster/pd/own-region.js';
 import { PdService } from '../../cluster/pd/pd-service.js';
 import { DEFAULT_SCHEDULE, type ScheduleOptions } from '../../cluster/pd/schedule/snapshot.js';
-import { openStore, type OpenStoreOptions } from '../../cluster/raftstore/lifecycle/open-store.js';
+import { openStore, type OpenStoreOptions } from '../../cluster/raftstore/open-store.js';
 import { pinnedTo } from '../../cluster/rpc/messages/cluster-record.js';
 import type { StoreAddress } from '../../cluster/rpc/messages/status.js';
 import { PeerTransport } from '../../cluster/rpc/net/peer-transport.js';

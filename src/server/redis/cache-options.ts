@@ -2,8 +2,8 @@
 
 import { NokvError } from '../../base/errors.js';
 import { parseBytes } from '../../base/text/byte-size.js';
-import { type CacheOptions, EVICTION_POLICIES, parsePolicy } from '../../redis/cache/settings.js';
-import { parseSize } from '../../redis/setting.js';
+import { type CacheOptions, EVICTION_POLICIES, parsePolicy } from '../../redis/config/cache-settings.js';
+import { parseSize } from '../../redis/config/setting.js';
 
 export interface CacheFlags {
   readonly maxmemory?: string | undefined;

@@ -30,14 +30,14 @@ import { createNodeEnv } from '../../env/node-env.js';
 import { memoryMetrics, platformFacts, processorMetrics, usedMemoryShare } from '../../env/process-facts.js';
 import { SCRIPT_TOOLS } from '../../env/script-tools.js';
 import { mustHaveRoom } from '../../library/embedded/open-workdir.js';
-import { type Compatibility, commandTable, compatibility } from '../../redis/commands/all-commands.js';
+import { type Compatibility, commandTable, compatibility } from '../../redis/all-commands.js';
+import type { ServerFacts } from '../../redis/client.js';
 import { DATA_COMMANDS } from '../../redis/commands/data-commands.js';
-import { type AppendFsync, GatewayConfig } from '../../redis/config.js';
+import { type AppendFsync, GatewayConfig } from '../../redis/config/config.js';
+import { SENTINEL_NAME, SENTINEL_NAME_RULE } from '../../redis/config/sentinel-name.js';
 import { Gateway } from '../../redis/gateway.js';
 import type { Transport } from '../../redis/group/access-class.js';
 import { parseEventFlags } from '../../redis/push/event-flags.js';
-import { SENTINEL_NAME, SENTINEL_NAME_RULE } from '../../redis/sentinel-name.js';
-import type { ServerFacts } from '../../redis/session/client.js';
 import { type CacheFlags, cacheOptionsOf } from './cache-options.js';
 import {
   type BackupSettings,

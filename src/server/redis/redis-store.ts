@@ -13,7 +13,7 @@ import type { Backend } from '../../redis/backend.js';
 import { ClusterBackend } from '../../redis/backend/cluster/cluster-backend.js';
 import { openEmbeddedBackend } from '../../redis/backend/embedded/embedded-backend.js';
 import { GatewayLink } from '../../redis/backend/relay/gateway-link.js';
-import type { GatewayConfig } from '../../redis/config.js';
+import type { GatewayConfig } from '../../redis/config/config.js';
 import type { GroupOptions } from '../../redis/group/gateway-group.js';
 import { totalKeysOf } from '../../redis/keyspace/key-counts.js';
 import { WorkdirUsers } from '../access/workdir-users.js';

@@ -1,6 +1,6 @@
 /** Bootstraps an empty workdir as a store of a cluster without serving it, for `nokv config catalog`. */
 
-import { openStore } from '../../cluster/raftstore/lifecycle/open-store.js';
+import { openStore } from '../../cluster/raftstore/open-store.js';
 import { silentTransport } from '../../cluster/rpc/net/silent-transport.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import { DEFAULT_TIMES } from './node.js';

@@ -8,7 +8,7 @@
 
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
-import type { OpenedStore } from '../../cluster/raftstore/lifecycle/open-store.js';
+import type { OpenedStore } from '../../cluster/raftstore/open-store.js';
 import type { NodeStatus } from '../../cluster/rpc/messages/status.js';
 import { type NodeCredentials, storeCalls } from './store-calls.js';
 

@@ -3,7 +3,7 @@
  */
 
 import type { Env } from '../../base/env.js';
-import type { OpenedStore } from '../../cluster/raftstore/lifecycle/open-store.js';
+import type { OpenedStore } from '../../cluster/raftstore/open-store.js';
 import { Scrubber } from '../../cluster/raftstore/scrub/scrubber.js';
 import { DEFAULT_COMPARE, DEFAULT_SCRUB, type SweepLimits } from '../../cluster/raftstore/scrub/sweep-limits.js';
 import { pinnedTo } from '../../cluster/rpc/messages/cluster-record.js';

@@ -7,8 +7,8 @@
  */
 
 import type { Env, Timer } from '../../base/env.js';
+import type { HeldLock } from '../../cluster/raftstore/mvcc/lock-table.js';
 import type { Store } from '../../cluster/raftstore/store.js';
-import type { HeldLock } from '../../cluster/raftstore/txn/lock-table.js';
 import type { ReachedCluster } from '../../library/client/reach-cluster.js';
 
 /**

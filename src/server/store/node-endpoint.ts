@@ -3,7 +3,7 @@
 import type { TlsMaterial } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { groupBy } from '../../base/group-by.js';
-import { FROZEN_PROBLEM, problemOf } from '../../cluster/raftstore/status/store-status.js';
+import { FROZEN_PROBLEM, problemOf } from '../../cluster/raftstore/inspect/store-status.js';
 import { addressOf } from '../../cluster/rpc/address.js';
 import { alarmTexts } from '../../cluster/rpc/messages/alarm-text.js';
 import type { AlarmRule } from '../../cluster/rpc/messages/alarms.js';

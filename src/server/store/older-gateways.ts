@@ -15,8 +15,8 @@ import { CLUSTER_VERSION_OF_PROTOCOL_4, type Remote } from '../../cluster/rpc/me
 import type { RowOperation } from '../../cluster/rpc/messages/kv.js';
 import { FAMILY_DEFAULT } from '../../engine/key.js';
 import { hasNewLayout } from '../../redis/backend/embedded/new-layouts.js';
-import { hasHeadMark } from '../../redis/keyspace/head.js';
-import { isGatewayRow } from '../../redis/keyspace/row-keys.js';
+import { hasHeadMark } from '../../redis/rows/head.js';
+import { isGatewayRow } from '../../redis/rows/row-keys.js';
 
 const TOO_OLD = refused(
   'NOKV_REFUSED',

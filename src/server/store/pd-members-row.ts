@@ -7,7 +7,7 @@ import { checkRowFormat } from '../../base/bytes/format-byte.js';
 import type { Log } from '../../base/env.js';
 import { CorruptionError, hasCode, NokvError } from '../../base/errors.js';
 import type { MemberMemory } from '../../cluster/pd/link/pd-members.js';
-import type { OpenedStore } from '../../cluster/raftstore/lifecycle/open-store.js';
+import type { OpenedStore } from '../../cluster/raftstore/open-store.js';
 import { PD_MEMBERS_KEY } from '../../cluster/raftstore/region/store-rows.js';
 import { systemPut } from '../../cluster/raftstore/system-rows.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../cluster/rpc/messages/cluster-record.js';

@@ -1,7 +1,7 @@
 /** Runs the periodic repairs of raftstore/repair on a store or a PD member. */
 
 import type { Env, Timer } from '../../base/env.js';
-import type { OpenedStore } from '../../cluster/raftstore/lifecycle/open-store.js';
+import type { OpenedStore } from '../../cluster/raftstore/open-store.js';
 import { DuplicateStores } from '../../cluster/raftstore/repair/duplicate-stores.js';
 import { LostReplicas } from '../../cluster/raftstore/repair/lost-replicas.js';
 import { ObsoleteReplicas } from '../../cluster/raftstore/repair/obsolete-replicas.js';

@@ -1,7 +1,7 @@
 /** The calls with which a node inspects other nodes of its cluster. Each call uses a client connection of its own. */
 
 import type { ClientTls, Env, SharedSecret } from '../../base/env.js';
-import type { OpenedStore } from '../../cluster/raftstore/lifecycle/open-store.js';
+import type { OpenedStore } from '../../cluster/raftstore/open-store.js';
 import type { Call } from '../../cluster/rpc/messages/calls.js';
 import { pinnedTo } from '../../cluster/rpc/messages/cluster-record.js';
 import type { NodeStatus } from '../../cluster/rpc/messages/status.js';

@@ -4,7 +4,7 @@
  */
 
 import type { Clock } from '../../base/env.js';
-import type { OpenedStore } from '../../cluster/raftstore/lifecycle/open-store.js';
+import type { OpenedStore } from '../../cluster/raftstore/open-store.js';
 import { READ_CALLS, WRITE_CALLS } from '../../cluster/rpc/messages/calls.js';
 import type { StoreLoad } from '../../cluster/rpc/messages/status.js';
 import type { RequestTimes } from '../../cluster/rpc/net/request-times.js';

@@ -25,7 +25,7 @@ import { hasCode, NokvError } from '../../base/errors.js';
 import type { ObjectStore } from '../../base/object-store.js';
 import { unlessAborted } from '../../base/time/aborted.js';
 import { RateLimiter } from '../../base/time/rate-limiter.js';
-import { type Nonce, noncePut } from '../../cluster/raftstore/changefeed/log-marker.js';
+import { type Nonce, noncePut } from '../../cluster/raftstore/log-backup/log-marker.js';
 import {
   CLUSTER_VERSION_OF_PROTOCOL_4,
   type ClusterRecord,

@@ -68,7 +68,7 @@ export function checkRedisView(flags: ViewFlags): void {
 export async function openKeyCodec(flags: ViewFlags): Promise<KeyCodec> {
   if (flags['redis-db'] === undefined || flags['redis-db'] === 0) return openRowCodec(flags);
   checkRedisView(flags);
-  const { rowKeyOf } = await import('../../redis/keyspace/row-keys.js');
+  const { rowKeyOf } = await import('../../redis/rows/row-keys.js');
   const database = flags['redis-db'];
   const storedKey = (key: Uint8Array): Uint8Array => rowKeyOf(database, key);
   return { storedKey, storedRange: ({ prefix }) => ({ prefix: storedKey(prefix) }) };

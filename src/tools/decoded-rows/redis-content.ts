@@ -17,7 +17,7 @@ import type { StoredRow } from '../../engine/read/row.js';
 import type { View } from '../../redis/backend.js';
 import { ChunkedString } from '../../redis/keyspace/chunked-string.js';
 import { Collection, type CollectionHost } from '../../redis/keyspace/collection.js';
-import { bodyOfHead, isChunkedHead, isHead, typeOfValue } from '../../redis/keyspace/head.js';
+import { bodyOfHead, isChunkedHead, isHead, typeOfValue } from '../../redis/rows/head.js';
 import { List } from '../../redis/types/list/list.js';
 import { idText } from '../../redis/types/stream/stream-id.js';
 import { Stream } from '../../redis/types/stream/stream.js';

@@ -9,15 +9,15 @@ import { containsKey } from '../../base/key-range.js';
 import { keyAfter, keyRangeOf } from '../../engine/key-range.js';
 import type { StoredRow } from '../../engine/read/row.js';
 import type { RowRange } from '../../engine/requests.js';
-import { collectionIdOf, elementSpan, isLocalId } from '../../redis/keyspace/element-keys.js';
 import { dueKey, ownerKey } from '../../redis/keyspace/ownership.js';
+import { collectionIdOf, elementSpan, isLocalId } from '../../redis/rows/element-keys.js';
 import {
   DUE_ROWS,
   ELEMENT_ROWS,
   LOCAL_ELEMENT_ROWS,
   LOCAL_OWNER_ROWS,
   type RowSpan,
-} from '../../redis/keyspace/row-keys.js';
+} from '../../redis/rows/row-keys.js';
 import { isLocalRow, scanRows } from '../row-store/export-rows.js';
 import type { RowPages, RowSnapshot } from '../row-store/row-store.js';
 

@@ -28,8 +28,8 @@ import type { ReadOptions, RowRange } from '../../engine/requests.js';
 import type { StoredLock } from '../../engine/store-rows/stored-locks.js';
 import { replayRaftLog } from '../../raft/log/log-replay.js';
 import { storedSpanOf } from '../../redis/backend/local-rows.js';
-import { collectionIdOf, elementSpan } from '../../redis/keyspace/element-keys.js';
 import { ownerKey } from '../../redis/keyspace/ownership.js';
+import { collectionIdOf, elementSpan } from '../../redis/rows/element-keys.js';
 import { DbRows } from '../row-store/db-rows.js';
 import type { RowSnapshot } from '../row-store/row-store.js';
 

@@ -2,7 +2,7 @@
 
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { NokvError } from '../../base/errors.js';
-import { LIBRARY_ROWS } from '../../redis/keyspace/row-keys.js';
+import { LIBRARY_ROWS } from '../../redis/rows/row-keys.js';
 import type { RowStore, RowWrite } from '../row-store/row-store.js';
 
 /**

@@ -10,15 +10,10 @@
  * into all its rows.
  */
 
-import {
-  COLLECTION_PREFIX_BYTES,
-  collectionIdOf,
-  idOfElementRow,
-  isLocalId,
-} from '../../redis/keyspace/element-keys.js';
-import { typeOfValue, withId } from '../../redis/keyspace/head.js';
 import { dueKey, idOfRow, isOwnerRow, ownerKey, ownerValue } from '../../redis/keyspace/ownership.js';
-import { DUE_ROWS, FIELD_DUE_ROWS, isInSection, SECTION_BYTES } from '../../redis/keyspace/row-keys.js';
+import { COLLECTION_PREFIX_BYTES, collectionIdOf, idOfElementRow, isLocalId } from '../../redis/rows/element-keys.js';
+import { typeOfValue, withId } from '../../redis/rows/head.js';
+import { DUE_ROWS, FIELD_DUE_ROWS, isInSection, SECTION_BYTES } from '../../redis/rows/row-keys.js';
 import { fieldDueKeyOf } from '../../redis/types/table/table-body.js';
 import type { ParsedRow } from '../json-lines/row-line.js';
 import type { RowWrite } from '../row-store/row-store.js';

@@ -14,7 +14,7 @@ import { rowName } from '../../base/rows/row-name.js';
 import { formatCountOf } from '../../base/text/units.js';
 import type { FamilyName } from '../../engine/options.js';
 import { REDIS_EMPTY_KEY } from '../../engine/read/empty-key.js';
-import { databaseOf, NO_DATABASE } from '../../redis/keyspace/row-keys.js';
+import { databaseOf, NO_DATABASE } from '../../redis/rows/row-keys.js';
 import { fieldBytes, type ParsedRow } from '../json-lines/row-line.js';
 import type { ImportNotes } from '../row-store/row-store.js';
 

@@ -5,8 +5,8 @@
 
 import type { WriteOptions } from '../../base/arguments/types.js';
 import { REDIS_EMPTY_KEY } from '../../engine/read/empty-key.js';
-import { collectionIdOf, derivedCollectionId, elementSpan } from '../../redis/keyspace/element-keys.js';
 import { idOfRow, ownerKey } from '../../redis/keyspace/ownership.js';
+import { collectionIdOf, derivedCollectionId, elementSpan } from '../../redis/rows/element-keys.js';
 import { hasRow, scanRows, storedWrite } from '../row-store/export-rows.js';
 import type { RowStore } from '../row-store/row-store.js';
 import { type NewCollection, type Publication, withRowId } from './held-heads.js';

@@ -4,7 +4,7 @@
  */
 
 import type { Fs } from '../../base/env.js';
-import type { CacheOptions } from '../../redis/cache/settings.js';
+import type { CacheOptions } from '../../redis/config/cache-settings.js';
 
 export const CACHE_FILE_NAME = 'redis_flags';
 

@@ -9,7 +9,7 @@ import type { Report, TopologySource } from '../../cluster/config/topology-parse
 import { pdMembersOf, regionsOf, type Topology, type TopologyPd } from '../../cluster/config/topology.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import { freePorts } from '../../env/node-processes.js';
-import type { CacheOptions } from '../../redis/cache/settings.js';
+import type { CacheOptions } from '../../redis/config/cache-settings.js';
 
 const { fs, random } = createNodeEnv();
 

@@ -7,7 +7,7 @@ import { CATALOG_KEY } from '../../base/auth/catalog-codec.js';
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { Poller } from '../../base/time/poll.js';
-import { type OpenedStore, openStore } from '../../cluster/raftstore/lifecycle/open-store.js';
+import { type OpenedStore, openStore } from '../../cluster/raftstore/open-store.js';
 import { CATALOG_COPY_KEY } from '../../cluster/raftstore/region/store-rows.js';
 import { silentTransport } from '../../cluster/rpc/net/silent-transport.js';
 import type { BatchOperation } from '../../engine/batch.js';

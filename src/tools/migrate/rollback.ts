@@ -10,7 +10,9 @@ import { byStart, compareStarts, FIRST_KEY } from '../../base/key-range.js';
 import { RAFT_DIRECTORY } from '../../base/record-log/raft-log-files.js';
 import { formatDuration } from '../../base/text/units.js';
 import { TIMESTAMP_MIN } from '../../base/time/timestamp.js';
+import { storedTimeOffset } from '../../cluster/raftstore/clock-exchange.js';
 import { RECORD_KEY } from '../../cluster/raftstore/cluster/record-row.js';
+import { deletion } from '../../cluster/raftstore/mvcc/write-evaluator.js';
 import { decodeRegionMeta, type RegionMeta } from '../../cluster/raftstore/region/metadata.js';
 import {
   decodeStoreRow,
@@ -26,8 +28,6 @@ import {
 } from '../../cluster/raftstore/region/store-rows.js';
 import { clearDirectory } from '../../cluster/raftstore/snapshot/clear-directory.js';
 import { systemDelete, systemPut } from '../../cluster/raftstore/system-rows.js';
-import { storedTimeOffset } from '../../cluster/raftstore/time/clock-exchange.js';
-import { deletion } from '../../cluster/raftstore/write/write-evaluator.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import {
   MEMBER_MODES,

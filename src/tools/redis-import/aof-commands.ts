@@ -1,14 +1,14 @@
 /** Runs the commands of an append-only file on a store whose clock stands still (replay-aof.ts). */
 
+import { subcommand, word } from '../../redis/arguments/arguments.js';
 import type { View } from '../../redis/backend.js';
 import { CommandTable } from '../../redis/command-table.js';
 import { type DataCommand, runData } from '../../redis/command.js';
-import { subcommand, word } from '../../redis/commands/arguments.js';
 import { DATA_COMMANDS } from '../../redis/commands/data-commands.js';
 import { Keyspace } from '../../redis/keyspace/keyspace.js';
-import { DATABASES } from '../../redis/keyspace/row-keys.js';
 import { shown, wrongArity } from '../../redis/protocol/error-text.js';
 import { RedisError, type Reply } from '../../redis/protocol/reply.js';
+import { DATABASES } from '../../redis/rows/row-keys.js';
 import { FUNCTION_SUBCOMMANDS, type LibraryLoader } from '../../redis/scripting/functions/function-subcommands.js';
 import { HASH_REPLAYS } from './aof-hash-commands.js';
 

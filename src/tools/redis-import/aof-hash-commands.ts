@@ -3,7 +3,7 @@
  * HSETEX, and Valkey logs the increments of a field with an expiry time that way. Both log HGETEX as older commands.
  */
 
-import { word } from '../../redis/commands/arguments.js';
+import { word } from '../../redis/arguments/arguments.js';
 import { RedisError, type Reply } from '../../redis/protocol/reply.js';
 
 /** Runs a command of the gateway. @throws RedisError */

@@ -6,7 +6,7 @@
  */
 
 import { KIB } from '../../base/limits.js';
-import { STRING_BYTES_MAX } from '../../redis/commands/data-arguments.js';
+import { STRING_BYTES_MAX } from '../../redis/arguments/data-arguments.js';
 import { check } from '../../redis/rdb/format.js';
 
 const LINE_BYTES_MAX = 64 * KIB;

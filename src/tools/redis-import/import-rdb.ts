@@ -6,14 +6,14 @@
 import { NokvError } from '../../base/errors.js';
 import { KEY_BYTES_MAX, MIB } from '../../base/limits.js';
 import { classifyKey } from '../../library/indexes/tools/tools.js';
+import { STRING_BYTES_MAX } from '../../redis/arguments/data-arguments.js';
 import type { Backend } from '../../redis/backend.js';
-import { STRING_BYTES_MAX } from '../../redis/commands/data-arguments.js';
-import { DATABASES, rowKeyOf } from '../../redis/keyspace/row-keys.js';
 import { RedisError } from '../../redis/protocol/reply.js';
 import { RdbError } from '../../redis/rdb/format.js';
 import { itemBytes, type StringItem } from '../../redis/rdb/items.js';
 import { type KeyStart, RdbFileReader, type RdbRecord } from '../../redis/rdb/read-file.js';
 import { CLUSTER_ITEM_BYTES_MAX } from '../../redis/rdb/store-items.js';
+import { DATABASES, rowKeyOf } from '../../redis/rows/row-keys.js';
 import { type LoadedLibrary, parseLibrary } from '../../redis/scripting/functions/library.js';
 import { ImportLoader, reasonOf, storeLibraries } from './import-libraries.js';
 import { KeyWriter, type OutcomeCounts } from './key-writer.js';

@@ -8,15 +8,15 @@
 import { compareArrays, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
+import { goneAfter } from '../../redis/arguments/expiry-time.js';
 import { type Backend, NO_EXPIRY, type View } from '../../redis/backend.js';
-import { goneAfter } from '../../redis/commands/expiry-time.js';
 import { Keyspace } from '../../redis/keyspace/keyspace.js';
 import { setHint } from '../../redis/keyspace/ownership.js';
-import { IMPORTING_PREFIX, rowKeyOf } from '../../redis/keyspace/row-keys.js';
 import { Crc64 } from '../../redis/rdb/crc64.js';
 import { isExpiringField, type Item, itemBytes } from '../../redis/rdb/items.js';
 import type { KeyStart } from '../../redis/rdb/read-file.js';
 import { storeItems } from '../../redis/rdb/store-items.js';
+import { IMPORTING_PREFIX, rowKeyOf } from '../../redis/rows/row-keys.js';
 import { fieldDueKeyOf } from '../../redis/types/table/table-body.js';
 
 /** These weights limit a batch to 4,096 items, whose rows fit into one cluster write. */

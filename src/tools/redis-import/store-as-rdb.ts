@@ -4,15 +4,15 @@
  */
 
 import { MIB } from '../../base/limits.js';
+import { lastMsOf } from '../../redis/arguments/expiry-time.js';
 import { ALL_KEYS, type Backend, NO_EXPIRY } from '../../redis/backend.js';
-import { lastMsOf } from '../../redis/commands/expiry-time.js';
 import { wholeValueOf } from '../../redis/commands/object.js';
 import { Keyspace } from '../../redis/keyspace/keyspace.js';
-import { DATABASES, keyOfRow } from '../../redis/keyspace/row-keys.js';
 import { OPCODE, VERSION_WRITTEN } from '../../redis/rdb/format.js';
 import { writeLibraries } from '../../redis/rdb/function-payload.js';
 import { RdbOutput } from '../../redis/rdb/rdb-output.js';
 import { writeValue } from '../../redis/rdb/write-value.js';
+import { DATABASES, keyOfRow } from '../../redis/rows/row-keys.js';
 import { readCatalog, readCode } from '../../redis/scripting/functions/library-rows.js';
 import { beginFile, endFile } from './scan-as-rdb.js';
 

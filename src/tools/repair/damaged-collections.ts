@@ -9,9 +9,9 @@ import type { LossListener } from '../../engine/inspect/salvage.js';
 import { encodeKey, userKeyOf } from '../../engine/key.js';
 import type { StoredRow } from '../../engine/read/row.js';
 import { familyOfRow, rowOfStored, storedKeyOfRow } from '../../redis/backend/local-rows.js';
-import { collectionIdOf, elementSpan, idOfElementRow } from '../../redis/keyspace/element-keys.js';
 import { idOfRow, isOwnerRow, ownerIn } from '../../redis/keyspace/ownership.js';
-import { databaseOf, keyOfRow } from '../../redis/keyspace/row-keys.js';
+import { collectionIdOf, elementSpan, idOfElementRow } from '../../redis/rows/element-keys.js';
+import { databaseOf, keyOfRow } from '../../redis/rows/row-keys.js';
 import type { RowPages } from '../row-store/row-store.js';
 
 export interface DamagedCollection {

@@ -9,9 +9,9 @@ import { boundsOf } from '../../engine/key-range.js';
 import { FAMILY_DEFAULT } from '../../engine/key.js';
 import type { StoredRow } from '../../engine/read/row.js';
 import { familyOfRow, rowOfStored, storedKeyOfRow, storedSpanOf } from '../../redis/backend/local-rows.js';
-import { idOfElementRow } from '../../redis/keyspace/element-keys.js';
 import { isOwnerRow } from '../../redis/keyspace/ownership.js';
-import { isInSection, LIBRARY_ROWS, type RowSpan } from '../../redis/keyspace/row-keys.js';
+import { idOfElementRow } from '../../redis/rows/element-keys.js';
+import { isInSection, LIBRARY_ROWS, type RowSpan } from '../../redis/rows/row-keys.js';
 import type { RowSnapshot, RowStore, RowWrite } from './row-store.js';
 
 /**

@@ -9,8 +9,8 @@ import { encodeKey, FAMILY_DEFAULT } from '../../engine/key.js';
 import type { ScanOptions } from '../../engine/requests.js';
 import { shownKey } from '../../engine/shown-key.js';
 import { storedSpanOf } from '../../redis/backend/local-rows.js';
-import { collectionIdOf } from '../../redis/keyspace/element-keys.js';
-import { ELEMENT_ROWS, LOCAL_ELEMENT_ROWS, type RowSpan } from '../../redis/keyspace/row-keys.js';
+import { collectionIdOf } from '../../redis/rows/element-keys.js';
+import { ELEMENT_ROWS, LOCAL_ELEMENT_ROWS, type RowSpan } from '../../redis/rows/row-keys.js';
 import { isWholeFamily } from '../export/export-collections.js';
 
 interface Rows {

@@ -14,10 +14,10 @@ import { NokvError } from '../../base/errors.js';
 import { type Condition, type FoundValue, type RowOperation, WRITE_BYTES_MAX } from '../../cluster/rpc/messages/kv.js';
 import { FAMILY_DEFAULT } from '../../engine/key.js';
 import { familyOfRow, storedKeyOfRow, storedSpanOf } from '../../redis/backend/local-rows.js';
-import { collectionIdOf, elementSpan, newCollectionId } from '../../redis/keyspace/element-keys.js';
-import { encodeHead, typeOfValue, withId } from '../../redis/keyspace/head.js';
 import { dueKey, ownerKey, ownerValue } from '../../redis/keyspace/ownership.js';
-import { STAGING_ROWS } from '../../redis/keyspace/row-keys.js';
+import { collectionIdOf, elementSpan, newCollectionId } from '../../redis/rows/element-keys.js';
+import { encodeHead, typeOfValue, withId } from '../../redis/rows/head.js';
+import { STAGING_ROWS } from '../../redis/rows/row-keys.js';
 import { fieldDueKeyOf } from '../../redis/types/table/table-body.js';
 import {
   BATCH_BYTES,

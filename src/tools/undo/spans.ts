@@ -4,7 +4,7 @@ import { intersectRanges, isEmptyRange, type RowRange } from '../../base/key-ran
 import { keyRangeOf } from '../../engine/key-range.js';
 import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
 import { REDIS_EMPTY_KEY } from '../../engine/read/empty-key.js';
-import { KEY_ROWS, rowKeyOf, spansOf } from '../../redis/keyspace/row-keys.js';
+import { KEY_ROWS, rowKeyOf, spansOf } from '../../redis/rows/row-keys.js';
 
 /**
  * Returns the rows of the keys that begin with `prefix`. With a `database`, these are the keys of that Redis database.

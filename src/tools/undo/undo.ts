@@ -41,7 +41,7 @@ import { atWallTime } from '../../library/client/scan-in-region.js';
 import { bytePlaceOf } from '../../library/client/typed/byte-place.js';
 import type { Encodings } from '../../library/indexes/format/definition.js';
 import { classifyKey, type MarkedIndexes, rebuildMarked } from '../../library/indexes/tools/tools.js';
-import { databaseOf, keyOfRow, NO_DATABASE } from '../../redis/keyspace/row-keys.js';
+import { databaseOf, keyOfRow, NO_DATABASE } from '../../redis/rows/row-keys.js';
 import { checkAt, CollectionCopy, hasLargeElement, idIn, isSameContent, type KeyState } from './collections.js';
 import { definedRanges, type DefinedReason, DefinedUndo } from './defined-collections.js';
 import { type Fix, FixWriter } from './fix-writer.js';

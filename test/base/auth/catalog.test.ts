@@ -6,7 +6,7 @@ import { KeySet } from '../../../src/base/auth/permissions.js';
 import { clientProof, deriveKeys, isClientProof, serverProof } from '../../../src/base/auth/scram.js';
 import { Prng } from '../../../src/base/prng.js';
 import { INLINE_HASHES, NODE_HASHES } from '../../../src/env/node-hashes.js';
-import { RESERVED_ROWS } from '../../../src/redis/keyspace/row-keys.js';
+import { RESERVED_ROWS } from '../../../src/redis/rows/row-keys.js';
 import { passwordOf, withAccount } from './catalogs.js';
 
 const env = { random: new Prng(1), hashes: INLINE_HASHES };

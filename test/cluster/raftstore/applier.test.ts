@@ -2,10 +2,10 @@
 
 import { describe, expect, it, vi } from 'vitest';
 import { Applier, type ApplierHost } from '../../../src/cluster/raftstore/applier.js';
+import { deletion } from '../../../src/cluster/raftstore/mvcc/write-evaluator.js';
 import type { Peer } from '../../../src/cluster/raftstore/peer.js';
 import { encodeRegionEntry, type RegionEntry } from '../../../src/cluster/raftstore/region/entry.js';
 import type { RegionMeta } from '../../../src/cluster/raftstore/region/metadata.js';
-import { deletion } from '../../../src/cluster/raftstore/write/write-evaluator.js';
 import type { BatchOperation } from '../../../src/engine/batch.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { Entry, ENTRY_NORMAL, type Message } from '../../../src/raft/core/index.js';

@@ -2,7 +2,7 @@
 
 import { expect, it, vi } from 'vitest';
 import { Bootstrap } from '../../../src/cluster/raftstore/lifecycle/bootstrap.js';
-import { openStore } from '../../../src/cluster/raftstore/lifecycle/open-store.js';
+import { openStore } from '../../../src/cluster/raftstore/open-store.js';
 import { silentTransport } from '../../../src/cluster/rpc/net/silent-transport.js';
 import { readMode, SEEDED, writeMode } from '../../../src/engine/files/mode-file.js';
 import { RaftLogStore } from '../../../src/raft/log/raft-log-store.js';

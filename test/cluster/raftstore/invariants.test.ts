@@ -3,14 +3,14 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { AssertionError } from '../../../src/base/assert.js';
 import type { UserRange } from '../../../src/base/key-range.js';
-import { bootstrappedRegion } from '../../../src/cluster/raftstore/lifecycle/initial-metadata.js';
+import { bootstrappedRegion } from '../../../src/cluster/raftstore/cluster/initial-metadata.js';
+import { Proposals } from '../../../src/cluster/raftstore/mvcc/proposals.js';
+import { deletion } from '../../../src/cluster/raftstore/mvcc/write-evaluator.js';
 import { Peer } from '../../../src/cluster/raftstore/peer.js';
 import type { RegionEntry } from '../../../src/cluster/raftstore/region/entry.js';
 import { assertAdvances, assertDisjoint, assertProposable } from '../../../src/cluster/raftstore/region/invariants.js';
 import type { RegionMeta } from '../../../src/cluster/raftstore/region/metadata.js';
 import { SnapshotInstaller } from '../../../src/cluster/raftstore/snapshot/install.js';
-import { Proposals } from '../../../src/cluster/raftstore/write/proposals.js';
-import { deletion } from '../../../src/cluster/raftstore/write/write-evaluator.js';
 import { wrapMethod } from '../../support/patch.js';
 import { utf8 } from '../../support/utf8.js';
 import { IDS, putCall } from './store-group.js';

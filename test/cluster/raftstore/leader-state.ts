@@ -4,16 +4,16 @@
  */
 
 import { timestampOf } from '../../../src/base/time/timestamp.js';
-import { RegionReader } from '../../../src/cluster/raftstore/read/region-reader.js';
+import { LockTable } from '../../../src/cluster/raftstore/mvcc/lock-table.js';
+import { LockView } from '../../../src/cluster/raftstore/mvcc/lock-view.js';
+import { Proposals } from '../../../src/cluster/raftstore/mvcc/proposals.js';
+import { RegionReader } from '../../../src/cluster/raftstore/mvcc/region-reader.js';
+import { TimestampAssigner } from '../../../src/cluster/raftstore/mvcc/timestamp-assignment.js';
+import { EntryDraft, WriteEvaluator } from '../../../src/cluster/raftstore/mvcc/write-evaluator.js';
 import type { RegionMeta } from '../../../src/cluster/raftstore/region/metadata.js';
 import { RegionClock } from '../../../src/cluster/raftstore/time/region-clock.js';
-import { LockTable } from '../../../src/cluster/raftstore/txn/lock-table.js';
-import { LockView } from '../../../src/cluster/raftstore/txn/lock-view.js';
 import { prewrite } from '../../../src/cluster/raftstore/txn/prewrite.js';
 import type { TxnContext } from '../../../src/cluster/raftstore/txn/resolve-lock.js';
-import { Proposals } from '../../../src/cluster/raftstore/write/proposals.js';
-import { TimestampAssigner } from '../../../src/cluster/raftstore/write/timestamp-assignment.js';
-import { EntryDraft, WriteEvaluator } from '../../../src/cluster/raftstore/write/write-evaluator.js';
 import type { RowOperation } from '../../../src/cluster/rpc/messages/kv.js';
 import type { ResolveCall, TransactionId } from '../../../src/cluster/rpc/messages/txn.js';
 import { openDb } from '../../../src/engine/db.js';

@@ -4,12 +4,8 @@
  */
 
 import type { Evaluators } from '../../../src/cluster/raftstore/execute/evaluator.js';
-import type { LogLimits } from '../../../src/cluster/raftstore/lifecycle/log-budget.js';
-import {
-  type OpenedStore,
-  openStore,
-  type OpenStoreOptions,
-} from '../../../src/cluster/raftstore/lifecycle/open-store.js';
+import type { LogLimits } from '../../../src/cluster/raftstore/fitness/log-budget.js';
+import { type OpenedStore, openStore, type OpenStoreOptions } from '../../../src/cluster/raftstore/open-store.js';
 import type { InitialRegion } from '../../../src/cluster/raftstore/region/initial-regions.js';
 import type { Call, RequestId, RpcResponse } from '../../../src/cluster/rpc/messages/calls.js';
 import type { ReadSnapshot } from '../../../src/cluster/rpc/messages/kv.js';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { OpenedStore } from '../../../src/cluster/raftstore/lifecycle/open-store.js';
+import type { OpenedStore } from '../../../src/cluster/raftstore/open-store.js';
 import type { Peer } from '../../../src/cluster/raftstore/peer.js';
 import type { RpcResponse } from '../../../src/cluster/rpc/messages/calls.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';

@@ -2,7 +2,7 @@
 
 import { rowName } from '../../../src/base/rows/row-name.js';
 import { timestampOf, wallMsOf } from '../../../src/base/time/timestamp.js';
-import type { OpenedStore } from '../../../src/cluster/raftstore/lifecycle/open-store.js';
+import type { OpenedStore } from '../../../src/cluster/raftstore/open-store.js';
 import type { Peer } from '../../../src/cluster/raftstore/peer.js';
 import type { JoinCall } from '../../../src/cluster/rpc/messages/admin.js';
 import type { Call, Result, RpcResponse } from '../../../src/cluster/rpc/messages/calls.js';

@@ -2,7 +2,7 @@
 
 import type { Catalog } from '../../../src/base/auth/catalog.js';
 import { NODE_HASHES } from '../../../src/env/node-hashes.js';
-import type { GatewayConfigInput } from '../../../src/redis/config.js';
+import type { GatewayConfigInput } from '../../../src/redis/config/config.js';
 import { WorkdirUsers } from '../../../src/server/access/workdir-users.js';
 import { type Access, KeptLog, passwordOf, withAccount } from '../../base/auth/catalogs.js';
 import { serve, type Served } from '../backend/embedded/backend-fixture.js';

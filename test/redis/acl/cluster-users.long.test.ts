@@ -11,7 +11,7 @@ import type { Credentials } from '../../../src/library/client/credentials.js';
 import { reachCluster } from '../../../src/library/client/reach-cluster.js';
 import { ClusterBackend } from '../../../src/redis/backend/cluster/cluster-backend.js';
 import { DATA_COMMANDS } from '../../../src/redis/commands/data-commands.js';
-import { GatewayConfig } from '../../../src/redis/config.js';
+import { GatewayConfig } from '../../../src/redis/config/config.js';
 import { Gateway } from '../../../src/redis/gateway.js';
 import { type LocalCatalog, openClusterUsers } from '../../../src/server/redis/cluster-users.js';
 import { credentialsOf, SECRET, SecuredWorld } from '../../server/access/secured-world.js';

@@ -6,8 +6,8 @@
 import { expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { CATEGORIES, categoriesOf } from '../../../src/redis/acl/categories.js';
+import { commandTable } from '../../../src/redis/all-commands.js';
 import type { CommandSpec } from '../../../src/redis/command.js';
-import { commandTable } from '../../../src/redis/commands/all-commands.js';
 import { DATA_COMMANDS } from '../../../src/redis/commands/data-commands.js';
 import { keyArguments } from '../../../src/redis/key-positions.js';
 import { randomCommand } from '../commands/random-command.js';

@@ -9,7 +9,7 @@ import { ALL_KEYS, type Backend } from '../../../src/redis/backend.js';
 import { openEmbeddedBackend } from '../../../src/redis/backend/embedded/embedded-backend.js';
 import { COUNT_KEY, encodeCount, noCounts } from '../../../src/redis/backend/embedded/layout.js';
 import { FIRST_PAGE, keyPageAt } from '../../../src/redis/cache/key-pages.js';
-import { keyOfRow, rowKeyOf } from '../../../src/redis/keyspace/row-keys.js';
+import { keyOfRow, rowKeyOf } from '../../../src/redis/rows/row-keys.js';
 import { storedKey } from '../../conformance/forms.js';
 import { openSim } from '../../engine/db-fixture.js';
 import { hexOf, markedHashes } from '../../support/marked-hashes.js';

@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { SILENT_LOG } from '../../../src/base/env.js';
 import { createNodeEnv } from '../../../src/env/node-env.js';
-import type { EvictionPolicy } from '../../../src/redis/cache/settings.js';
+import type { EvictionPolicy } from '../../../src/redis/config/cache-settings.js';
 import { OneNodeCluster } from '../backend/cluster/cluster-fixture.js';
 import { embedded, Peers } from '../push/peers.js';
 import { existing, keys, OOM, setAll, untilUsed, VALUE } from './cache-fixture.js';

@@ -1,7 +1,7 @@
 /** maxmemory on a workdir. */
 
 import { describe, expect, it } from 'vitest';
-import type { EvictionPolicy } from '../../../src/redis/cache/settings.js';
+import type { EvictionPolicy } from '../../../src/redis/config/cache-settings.js';
 import { cacheOptionsOf } from '../../../src/server/redis/cache-options.js';
 import { embedded } from '../push/peers.js';
 import { existing, infoField, keys, OOM, setAll, untilUsed, VALUE } from './cache-fixture.js';

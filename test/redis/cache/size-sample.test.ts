@@ -1,8 +1,8 @@
 /** The estimate of the data size. */
 
 import { describe, expect, it } from 'vitest';
-import { keyId } from '../../../src/redis/cache/key-id.js';
 import { SizeSample } from '../../../src/redis/cache/size-sample.js';
+import { keyId } from '../../../src/redis/rows/key-id.js';
 import { sampledSize } from '../../../src/redis/types/sampled-size.js';
 
 function put(sample: SizeSample, key: string, bytes: number, expiresAt = 0): void {

@@ -1,7 +1,7 @@
 /** The table from which commands get their group, version and summary. */
 
 import { expect, it } from 'vitest';
-import { commandTable } from '../../../src/redis/commands/all-commands.js';
+import { commandTable } from '../../../src/redis/all-commands.js';
 import { docsOf } from '../../../src/redis/commands/command-docs.js';
 import { DATA_COMMANDS } from '../../../src/redis/commands/data-commands.js';
 import { redisCommands } from '../../../src/redis/commands/redis-commands.js';

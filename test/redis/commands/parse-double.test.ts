@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
-import { parseDouble } from '../../../src/redis/commands/data-arguments.js';
+import { parseDouble } from '../../../src/redis/arguments/data-arguments.js';
 
 const parse = (text: string): number | undefined => parseDouble(Buffer.from(text));
 

@@ -5,7 +5,7 @@ import { reachCluster } from '../../../src/library/client/reach-cluster.js';
 import { ClusterBackend } from '../../../src/redis/backend/cluster/cluster-backend.js';
 import { GatewayLink } from '../../../src/redis/backend/relay/gateway-link.js';
 import { DATA_COMMANDS } from '../../../src/redis/commands/data-commands.js';
-import { GatewayConfig, type GatewayConfigInput } from '../../../src/redis/config.js';
+import { GatewayConfig, type GatewayConfigInput } from '../../../src/redis/config/config.js';
 import { Gateway } from '../../../src/redis/gateway.js';
 import { SimulatedCluster } from '../../support/simulated-cluster.js';
 import { FACTS } from '../gateway-fixture.js';

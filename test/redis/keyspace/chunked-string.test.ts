@@ -6,9 +6,9 @@
 import { describe, expect, it } from 'vitest';
 import { SILENT_LOG } from '../../../src/base/env.js';
 import { KIB, MIB } from '../../../src/base/limits.js';
-import { elementSpan } from '../../../src/redis/keyspace/element-keys.js';
-import { hasHeadMark, idOfValue, isChunkedHead } from '../../../src/redis/keyspace/head.js';
-import { Reaper } from '../../../src/redis/keyspace/reaper.js';
+import { Reaper } from '../../../src/redis/expiry/reaper.js';
+import { elementSpan } from '../../../src/redis/rows/element-keys.js';
+import { hasHeadMark, idOfValue, isChunkedHead } from '../../../src/redis/rows/head.js';
 import { bytes, serve, serveAgain } from '../backend/embedded/backend-fixture.js';
 import { untilUsed } from '../cache/cache-fixture.js';
 import { embedded } from '../push/peers.js';

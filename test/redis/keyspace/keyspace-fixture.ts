@@ -2,7 +2,7 @@
 
 import type { Backend } from '../../../src/redis/backend.js';
 import { Keyspace } from '../../../src/redis/keyspace/keyspace.js';
-import { type BoundedSpan, rowKeyOf } from '../../../src/redis/keyspace/row-keys.js';
+import { type BoundedSpan, rowKeyOf } from '../../../src/redis/rows/row-keys.js';
 import { bytes } from '../backend/embedded/backend-fixture.js';
 import { answerLines, runCommand } from '../commands/command-runner.js';
 

@@ -5,8 +5,8 @@ import { SILENT_LOG } from '../../../src/base/env.js';
 import { KEY_BYTES_MAX } from '../../../src/base/limits.js';
 import { createNodeEnv } from '../../../src/env/node-env.js';
 import type { Backend } from '../../../src/redis/backend.js';
+import { Reaper } from '../../../src/redis/expiry/reaper.js';
 import { Keyspace } from '../../../src/redis/keyspace/keyspace.js';
-import { Reaper } from '../../../src/redis/keyspace/reaper.js';
 import {
   type BoundedSpan,
   ELEMENT_ROWS,
@@ -14,7 +14,7 @@ import {
   LOCAL_OWNER_ROWS,
   OWNER_ROWS,
   rowKeyOf,
-} from '../../../src/redis/keyspace/row-keys.js';
+} from '../../../src/redis/rows/row-keys.js';
 import { OneNodeCluster } from '../backend/cluster/cluster-fixture.js';
 import { bytes, serve } from '../backend/embedded/backend-fixture.js';
 import { countRows, fill, read, run, textOf } from './keyspace-fixture.js';

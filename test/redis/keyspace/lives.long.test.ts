@@ -3,8 +3,8 @@
 import { expect, it } from 'vitest';
 import { SILENT_LOG } from '../../../src/base/env.js';
 import { Prng } from '../../../src/base/prng.js';
-import { Reaper } from '../../../src/redis/keyspace/reaper.js';
-import { DUE_ROWS, ELEMENT_ROWS, OWNER_ROWS } from '../../../src/redis/keyspace/row-keys.js';
+import { Reaper } from '../../../src/redis/expiry/reaper.js';
+import { DUE_ROWS, ELEMENT_ROWS, OWNER_ROWS } from '../../../src/redis/rows/row-keys.js';
 import { seeds } from '../../support/depth.js';
 import { killAndServe, serve, serveAgain, type Served } from '../backend/embedded/backend-fixture.js';
 import { countRows, fill, read, run } from './keyspace-fixture.js';

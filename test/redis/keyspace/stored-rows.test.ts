@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { SILENT_LOG } from '../../../src/base/env.js';
 import type { Db } from '../../../src/engine/db.js';
-import { Reaper } from '../../../src/redis/keyspace/reaper.js';
+import { Reaper } from '../../../src/redis/expiry/reaper.js';
 import { serve, serveAgain } from '../backend/embedded/backend-fixture.js';
 import { run } from './keyspace-fixture.js';
 

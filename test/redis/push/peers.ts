@@ -6,7 +6,7 @@ import { SCRIPT_TOOLS } from '../../../src/env/script-tools.js';
 import type { UserOptions } from '../../../src/redis/acl/user-store.js';
 import type { Backend } from '../../../src/redis/backend.js';
 import { DATA_COMMANDS } from '../../../src/redis/commands/data-commands.js';
-import { GatewayConfig, type GatewayConfigInput } from '../../../src/redis/config.js';
+import { GatewayConfig, type GatewayConfigInput } from '../../../src/redis/config/config.js';
 import { Gateway } from '../../../src/redis/gateway.js';
 import { serve, type Served } from '../backend/embedded/backend-fixture.js';
 import { FACTS, request } from '../gateway-fixture.js';

@@ -5,7 +5,7 @@
 
 import { NO_EXPIRY, type View, watchName } from '../../../src/redis/backend.js';
 import { Collection } from '../../../src/redis/keyspace/collection.js';
-import { COLLECTION_PREFIX_BYTES } from '../../../src/redis/keyspace/element-keys.js';
+import { COLLECTION_PREFIX_BYTES } from '../../../src/redis/rows/element-keys.js';
 
 const KEY = Buffer.from('key');
 const FETCH = new Error('rows must be fetched');

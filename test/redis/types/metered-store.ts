@@ -3,11 +3,11 @@
 import { ALL_KEYS, type View } from '../../../src/redis/backend.js';
 import { type DataCommand, runData } from '../../../src/redis/command.js';
 import { DATA_COMMANDS } from '../../../src/redis/commands/data-commands.js';
-import { COLLECTION_PREFIX_BYTES, elementSpan } from '../../../src/redis/keyspace/element-keys.js';
-import { idOfValue } from '../../../src/redis/keyspace/head.js';
 import { Keyspace } from '../../../src/redis/keyspace/keyspace.js';
-import { rowKeyOf } from '../../../src/redis/keyspace/row-keys.js';
 import { BulkArray, type Reply } from '../../../src/redis/protocol/reply.js';
+import { COLLECTION_PREFIX_BYTES, elementSpan } from '../../../src/redis/rows/element-keys.js';
+import { idOfValue } from '../../../src/redis/rows/head.js';
+import { rowKeyOf } from '../../../src/redis/rows/row-keys.js';
 import { MemoryBackend } from '../memory-backend.js';
 
 type Word = string | number;

@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
-import { NO_BYTES, PAGE_BYTES_MAX, VALUE_BYTES_MAX } from '../../../src/redis/types/tree/page.js';
+import { NO_BYTES, PAGE_BYTES_MAX, VALUE_BYTES_MAX } from '../../../src/redis/rows/page.js';
 import { type TreeEntry, TreeRows } from '../../../src/redis/types/tree/tree-rows.js';
 import { Tree } from '../../../src/redis/types/tree/tree.js';
 import { seeds } from '../../support/depth.js';

@@ -10,7 +10,7 @@ import { CATALOG_KEY } from '../../../src/base/auth/catalog-codec.js';
 import { type Catalog, EMPTY_CATALOG } from '../../../src/base/auth/catalog.js';
 import { PEER_PERMISSIONS } from '../../../src/base/auth/permissions.js';
 import { MEASURES } from '../../../src/cluster/pd/dashboard/traffic-history.js';
-import { ANY_READER, markerPut, noncePut } from '../../../src/cluster/raftstore/changefeed/log-marker.js';
+import { ANY_READER, markerPut, noncePut } from '../../../src/cluster/raftstore/log-backup/log-marker.js';
 import { WAITS_TO_BE_ADDED } from '../../../src/cluster/raftstore/region/bootstrap-agreement.js';
 import type { Call, Request } from '../../../src/cluster/rpc/messages/calls.js';
 import { BLANK_RECORD } from '../../../src/cluster/rpc/messages/cluster-record.js';

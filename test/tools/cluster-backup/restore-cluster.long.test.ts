@@ -12,7 +12,7 @@ import type { Env } from '../../../src/base/env.js';
 import { MIB } from '../../../src/base/limits.js';
 import type { ObjectStore } from '../../../src/base/object-store.js';
 import { ClusterState } from '../../../src/cluster/raftstore/cluster/cluster-state.js';
-import { familyNameOf } from '../../../src/cluster/raftstore/read/region-reader.js';
+import { familyNameOf } from '../../../src/cluster/raftstore/mvcc/region-reader.js';
 import { StoreTimestamps } from '../../../src/cluster/raftstore/time/store-timestamps.js';
 import { STEP_DONE, STEP_LOG } from '../../../src/cluster/rpc/messages/restore-state.js';
 import { openDb } from '../../../src/engine/db.js';

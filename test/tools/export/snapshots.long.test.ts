@@ -5,7 +5,7 @@ import { Prng } from '../../../src/base/prng.js';
 import { refuseGaps } from '../../../src/cli/reports/store-gaps.js';
 import { type Db, openDb } from '../../../src/engine/db.js';
 import { reachCluster } from '../../../src/library/client/reach-cluster.js';
-import { encodeHead } from '../../../src/redis/keyspace/head.js';
+import { encodeHead } from '../../../src/redis/rows/head.js';
 import { ClusterRowSnapshot } from '../../../src/tools/export/cluster-snapshot.js';
 import { StoreSnapshot } from '../../../src/tools/export/store-snapshot.js';
 import { DbRows } from '../../../src/tools/row-store/db-rows.js';

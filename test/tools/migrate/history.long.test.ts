@@ -6,7 +6,7 @@
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { timestampOf } from '../../../src/base/time/timestamp.js';
-import type { OpenedStore } from '../../../src/cluster/raftstore/lifecycle/open-store.js';
+import type { OpenedStore } from '../../../src/cluster/raftstore/open-store.js';
 import type { Call, RpcResponse } from '../../../src/cluster/rpc/messages/calls.js';
 import type { Pd, SafePoints, StoresReport } from '../../../src/cluster/rpc/messages/pd.js';
 import { type Db, openDb } from '../../../src/engine/db.js';

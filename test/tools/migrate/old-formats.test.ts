@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { REPLICATED_SYSTEM_FAMILY, SYSTEM_FAMILY } from '../../../src/base/arguments/families.js';
 import { runWhole } from '../../../src/base/time/sliced-work.js';
-import type { OpenedStore } from '../../../src/cluster/raftstore/lifecycle/open-store.js';
+import type { OpenedStore } from '../../../src/cluster/raftstore/open-store.js';
 import { type Db, openDb } from '../../../src/engine/db.js';
 import { FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_WRITE } from '../../../src/engine/key.js';
 import { initWorkdir, rollBackWorkdir } from '../../../src/tools/migrate/migrate-workdir.js';

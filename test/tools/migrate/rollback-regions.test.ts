@@ -1,8 +1,8 @@
 /** `migrate rollback` of a store whose cluster has several regions. */
 
 import { expect, it } from 'vitest';
-import { openStore } from '../../../src/cluster/raftstore/lifecycle/open-store.js';
-import { storedTimeOffset } from '../../../src/cluster/raftstore/time/clock-exchange.js';
+import { storedTimeOffset } from '../../../src/cluster/raftstore/clock-exchange.js';
+import { openStore } from '../../../src/cluster/raftstore/open-store.js';
 import { silentTransport } from '../../../src/cluster/rpc/net/silent-transport.js';
 import { readMode, STANDALONE } from '../../../src/engine/files/mode-file.js';
 import { openClusterDb } from '../../../src/engine/region/cluster-db.js';

@@ -1,7 +1,7 @@
 /** Builds an application's workdir with every kind of row on a simulated disk, and the node that serves it later. */
 
 import type { Prng } from '../../../src/base/prng.js';
-import { openStore, type OpenedStore } from '../../../src/cluster/raftstore/lifecycle/open-store.js';
+import { openStore, type OpenedStore } from '../../../src/cluster/raftstore/open-store.js';
 import type { Pd } from '../../../src/cluster/rpc/messages/pd.js';
 import { silentTransport } from '../../../src/cluster/rpc/net/silent-transport.js';
 import { type Db, openDb } from '../../../src/engine/db.js';

@@ -2,8 +2,8 @@
 
 import { beforeAll, describe, expect, it } from 'vitest';
 import type { Backend } from '../../../src/redis/backend.js';
-import { FIELD_DUE_ROWS } from '../../../src/redis/keyspace/row-keys.js';
 import { Crc64 } from '../../../src/redis/rdb/crc64.js';
+import { FIELD_DUE_ROWS } from '../../../src/redis/rows/row-keys.js';
 import { type SurveyOptions, surveyRdb, writeRdb } from '../../../src/tools/redis-import/import-rdb.js';
 import { OneNodeCluster } from '../../redis/backend/cluster/cluster-fixture.js';
 import { killAndServe, serve } from '../../redis/backend/embedded/backend-fixture.js';

@@ -234,7 +234,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     breaks: ['outcomes', 'transactions'],
     edits: [
       edit(
-        'cluster/raftstore/write/write-evaluator.ts',
+        'cluster/raftstore/mvcc/write-evaluator.ts',
         'const pending = this.#proposals.row(family, key);',
         'const pending = undefined;',
       ),
@@ -365,7 +365,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     name: 'transactions and later pages of scans read expired rows',
     breaks: ['fresh-reads'],
     edits: [
-      edit('cluster/raftstore/read/region-reader.ts', 'Math.max(1, regionMs, leaderMs)', 'Math.max(1, regionMs)'),
+      edit('cluster/raftstore/mvcc/region-reader.ts', 'Math.max(1, regionMs, leaderMs)', 'Math.max(1, regionMs)'),
     ],
   },
   {

@@ -144,12 +144,12 @@ export const LEADER_RULES: readonly KnownBug[] = [
     '9: the messages of an abandoned run are released',
     ['messages'],
     ['redis/remote/recorded-effects.ts', 'list: EffectValue[] = [];', 'list = globalThis.effects ??= [];'],
-    ['redis/remote/program-runner.ts', '> 0, effects.list,', '> 0, effects.list.splice(0),'],
+    ['redis/backend/leader/program-runner.ts', '> 0, effects.list,', '> 0, effects.list.splice(0),'],
   ),
   without(
     '9: a blocked client is not registered at the leader',
     ['progress'],
-    ['redis/blocking/wait-queues.ts', 'line.stopWatch = this.#relay?.watch(row, () => this.#onChange(line));', ''],
+    ['redis/waiters/wait-queues.ts', 'line.stopWatch = this.#relay?.watch(row, () => this.#onChange(line));', ''],
   ),
   inDrill(
     '10: gateways and stores ignore the cluster version',

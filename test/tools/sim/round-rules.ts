@@ -6,7 +6,7 @@
 import type { Guarantee } from '../../../src/tools/sim/violation.js';
 import type { KnownBug } from './known-bugs.js';
 
-const PROPOSALS = 'write/proposals.ts';
+const PROPOSALS = 'mvcc/proposals.ts';
 const QUEUE = 'write/region-write-queue.ts';
 const WRONG_RESULTS: readonly Guarantee[] = ['linearizable', 'transactions', 'outcomes', 'fresh-reads', 'client-order'];
 
@@ -54,7 +54,7 @@ export const ROUND_RULES: readonly KnownBug[] = [
   without(
     'the wait for a round has no bound',
     'rounds',
-    ['write/rounds.ts', 'monotonicMs() + ROUND_MS_MAX', 'monotonicMs() + 1e6'],
+    ['rounds.ts', 'monotonicMs() + ROUND_MS_MAX', 'monotonicMs() + 1e6'],
     ['progress'],
   ),
   without('a commit waits for a round', 'rounds', stepWaits('commit'), ['progress']),

@@ -70,7 +70,7 @@ export const STARVATION_BUGS: readonly KnownBug[] = [
     'false',
   ]),
   starves('a Redis script with SCAN stalls all writers after the lock of an update', [
-    'cluster/raftstore/txn/lock-table.ts',
+    'cluster/raftstore/mvcc/lock-table.ts',
     'this.putExpiresAt = record.value && record.expiresAt',
     'this.putExpiresAt = undefined',
   ]),

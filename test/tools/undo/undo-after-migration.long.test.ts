@@ -4,7 +4,7 @@
 
 import { expect, it } from 'vitest';
 import { followBackup } from '../../../src/backup/log/follow-database.js';
-import { recordPut } from '../../../src/cluster/raftstore/lifecycle/initial-metadata.js';
+import { recordPut } from '../../../src/cluster/raftstore/cluster/initial-metadata.js';
 import { newClusterRecord } from '../../../src/cluster/rpc/messages/cluster-record.js';
 import { openDb } from '../../../src/engine/db.js';
 import { openClusterDb } from '../../../src/engine/region/cluster-db.js';

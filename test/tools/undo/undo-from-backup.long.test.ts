@@ -5,7 +5,7 @@ import { openTarget, type TargetOptions } from '../../../src/backup/target/targe
 import { Prng } from '../../../src/base/prng.js';
 import { reachCluster } from '../../../src/library/client/reach-cluster.js';
 import { ClusterBackend } from '../../../src/redis/backend/cluster/cluster-backend.js';
-import { Reaper } from '../../../src/redis/keyspace/reaper.js';
+import { Reaper } from '../../../src/redis/expiry/reaper.js';
 import { backupCluster } from '../../../src/tools/cluster-backup/backup-cluster.js';
 import { followCluster } from '../../../src/tools/cluster-backup/follow/follow-cluster.js';
 import { MemFs } from '../../../src/tools/sim/env/mem-fs.js';

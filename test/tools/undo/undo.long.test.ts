@@ -8,15 +8,15 @@ import { WRITE_BYTES_MAX } from '../../../src/cluster/rpc/messages/kv.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { reachCluster } from '../../../src/library/client/reach-cluster.js';
 import { ClusterBackend } from '../../../src/redis/backend/cluster/cluster-backend.js';
-import { elementKey } from '../../../src/redis/keyspace/element-keys.js';
-import { encodeHead } from '../../../src/redis/keyspace/head.js';
-import { Reaper } from '../../../src/redis/keyspace/reaper.js';
+import { Reaper } from '../../../src/redis/expiry/reaper.js';
+import { elementKey } from '../../../src/redis/rows/element-keys.js';
+import { encodeHead } from '../../../src/redis/rows/head.js';
 import {
   LOCAL_ELEMENT_ROWS,
   FIELD_DUE_ROWS,
   LOCAL_OWNER_ROWS,
   STAGING_ROWS,
-} from '../../../src/redis/keyspace/row-keys.js';
+} from '../../../src/redis/rows/row-keys.js';
 import { ingestIntoCluster } from '../../../src/tools/cluster-backup/ingest-into-cluster.js';
 import { tableOfRows } from '../../../src/tools/cluster-backup/restore/table-of-rows.js';
 import { SeedHooks } from '../../../src/tools/sim/hooks.js';

@@ -6,8 +6,8 @@ import type { UserRange } from '../../../base/key-range.js';
 import type { RangeEstimate } from '../../../engine/estimate/range-estimate.js';
 import { boundsOf, keyRangeOf } from '../../../engine/key-range.js';
 import { internalPrefixOf } from '../../../library/indexes/format/layout.js';
-import { isHead } from '../../../redis/keyspace/head.js';
-import { DATABASES, LOCAL_OWNER_ROWS, RESERVED_ROWS } from '../../../redis/keyspace/row-keys.js';
+import { isHead } from '../../../redis/rows/head.js';
+import { DATABASES, LOCAL_OWNER_ROWS, RESERVED_ROWS } from '../../../redis/rows/row-keys.js';
 import {
   firstRows,
   type ListedCollection,

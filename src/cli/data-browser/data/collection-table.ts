@@ -12,7 +12,7 @@ import { isCollectionKey } from '../../../library/encoding/collection-prefix.js'
 import { RECORD_FIELDS } from '../../../library/encoding/encoding-record.js';
 import type { DefinedRows } from '../../../library/indexes/defined-rows.js';
 import { isInternalName } from '../../../library/indexes/format/layout.js';
-import { isHead, typeOfValue } from '../../../redis/keyspace/head.js';
+import { isHead, typeOfValue } from '../../../redis/rows/head.js';
 import type { DecodedRow, ShownRange, ViewFlags } from '../../../tools/decoded-rows/app-view.js';
 import { grantedKeysOf } from '../../../tools/decoded-rows/collection-grants.js';
 import { prefixOfRows } from '../../../tools/decoded-rows/collections.js';

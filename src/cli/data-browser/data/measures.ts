@@ -6,7 +6,7 @@ import { COLLECTIONS_MARK } from '../../../base/rows/collection-key.js';
 import type { RangeEstimate } from '../../../engine/estimate/range-estimate.js';
 import { boundsOf, keyRangeOf } from '../../../engine/key-range.js';
 import type { DefinedRows } from '../../../library/indexes/defined-rows.js';
-import { rowKeyOf } from '../../../redis/keyspace/row-keys.js';
+import { rowKeyOf } from '../../../redis/rows/row-keys.js';
 import { DbRows } from '../../../tools/row-store/db-rows.js';
 import { placeOf, type RowStore } from '../../../tools/row-store/row-store.js';
 import type { IndexSummary, RowCount } from '../shared/messages.js';

@@ -6,7 +6,7 @@ import { readableKey } from '../../../base/text/escaped-text.js';
 import { boundsOf, keyRangeOf } from '../../../engine/key-range.js';
 import type { StoredRow } from '../../../engine/read/row.js';
 import { NodeClock } from '../../../env/node-clock.js';
-import { isHead, typeOfValue } from '../../../redis/keyspace/head.js';
+import { isHead, typeOfValue } from '../../../redis/rows/head.js';
 import type { RowSource } from '../../../tools/decoded-rows/app-view.js';
 import { RedisView } from '../../../tools/decoded-rows/redis-view.js';
 import type { RowFilter } from '../../../tools/filter/row-filter.js';

@@ -11,7 +11,7 @@ import type { StoredRow } from '../../../engine/read/row.js';
 import type { ByteTransaction } from '../../../library/indexes/host.js';
 import { hostOf } from '../../../library/indexes/tools/tools.js';
 import { fixedExpiry } from '../../../library/indexes/write/writes.js';
-import { isHead } from '../../../redis/keyspace/head.js';
+import { isHead } from '../../../redis/rows/head.js';
 import { definedWriterOf, plainCheckOf } from '../../../tools/decoded-rows/definitions.js';
 import { placeOf, type RowStore } from '../../../tools/row-store/row-store.js';
 import { cut } from '../shared/json-tree.js';

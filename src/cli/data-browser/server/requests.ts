@@ -3,7 +3,7 @@
 import * as v from 'valibot';
 import { NokvError } from '../../../base/errors.js';
 import { KEY_BYTES_MAX } from '../../../base/limits.js';
-import { DATABASES } from '../../../redis/keyspace/row-keys.js';
+import { DATABASES } from '../../../redis/rows/row-keys.js';
 import { PAGE_ROWS, TABLE_ROWS_MAX } from '../shared/limits.js';
 import type { Calls, Streams } from '../shared/messages.js';
 

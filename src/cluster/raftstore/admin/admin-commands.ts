@@ -20,10 +20,10 @@ import type {
 } from '../../rpc/messages/admin.js';
 import type { NodeStatus } from '../../rpc/messages/status.js';
 import type { Transport } from '../../rpc/services.js';
+import { nodeStatus, type StatusHost } from '../inspect/store-status.js';
 import type { Joiner } from '../lifecycle/join.js';
 import type { Peer } from '../peer.js';
 import { found, NOT_LEADER, refused, refusedFor, type Reply } from '../responses.js';
-import { nodeStatus, type StatusHost } from '../status/store-status.js';
 import type { GuardHost } from './change-guard.js';
 import { ConfChanges } from './conf-change.js';
 import { prepareMerge } from './merge.js';

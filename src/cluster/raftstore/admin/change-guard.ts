@@ -12,12 +12,12 @@ import type { Clock } from '../../../base/env.js';
 import { Poller } from '../../../base/time/poll.js';
 import type { AnyConfChange } from '../../../raft/core/index.js';
 import type { StoresReport } from '../../rpc/messages/pd.js';
+import { type FollowerActivity, SILENT_ELECTIONS } from '../inspect/follower-activity.js';
 import type { Peer, RaftTimes } from '../peer.js';
 import type { Regions } from '../regions.js';
 import { NOT_LEADER, refused, type Reply } from '../responses.js';
 import type { StoreTimestamps } from '../time/store-timestamps.js';
 import { type Hazard, hazardOf, isScheduled, type ReplicaFacts, type VoterChange } from './change-safety.js';
-import { type FollowerActivity, SILENT_ELECTIONS } from './follower-activity.js';
 
 const POLL_MS = 20;
 const NO_REPORT: StoresReport = { stores: [], operators: [] };

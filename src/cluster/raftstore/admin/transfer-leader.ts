@@ -4,7 +4,7 @@
  * - An operator or PD sends a `lead` command that names a store (`transferLeader`).
  * - A configuration change is about to replace the leader's own replica (conf-change.ts).
  * - The store is shutting down (`drainLeaders`). Each of its leaders then picks its most up-to-date follower.
- * - The leader has a follower that is fitter to lead (fitness/handover.ts).
+ * - The leader has a follower that is fitter to lead (handover.ts).
  *
  * The Raft core does the rest, and no log entry is involved. The leader stops accepting proposals, brings the target up
  * to date, and tells it to campaign at once. If the target has not won after an election timeout, the leader abandons

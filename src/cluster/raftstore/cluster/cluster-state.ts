@@ -23,9 +23,9 @@ import {
 import { encryptionRuleOf, withEncryptionRule } from '../../rpc/messages/key-rule.js';
 import { laterRestore, NO_RESTORE, type RestoreState } from '../../rpc/messages/restore-state.js';
 import { isPdStore } from '../../rpc/pd-region.js';
-import { recordPut, storePut } from '../lifecycle/initial-metadata.js';
 import type { StoreRow } from '../region/store-rows.js';
 import { CatalogCopy } from './catalog-copy.js';
+import { recordPut, storePut } from './initial-metadata.js';
 import { decodeRecordRow, RECORD_KEY, type RecordRow } from './record-row.js';
 
 export class ClusterState {

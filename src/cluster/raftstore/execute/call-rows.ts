@@ -9,11 +9,11 @@ import { ABORTED } from '../../../engine/async/async-read.js';
 import type { ClusterDb } from '../../../engine/region/cluster-db.js';
 import type { ExecuteCall } from '../../rpc/messages/execute.js';
 import type { FoundValue, RowOperation, Unchanged } from '../../rpc/messages/kv.js';
+import { checkKey } from '../mvcc/write-evaluator.js';
 import type { RegionMeta } from '../region/metadata.js';
 import type { TrafficMeter } from '../status/traffic-meter.js';
 import type { NodeClocks } from '../time/node-clocks.js';
 import { shiftExpiry } from '../time/wall-times.js';
-import { checkKey } from '../write/write-evaluator.js';
 import { type Evaluation, type Evaluators, type LeaderRows, UNAVAILABLE } from './evaluator.js';
 
 export interface ExecutionHost {

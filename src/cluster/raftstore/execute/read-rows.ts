@@ -4,10 +4,10 @@
  */
 
 import type { FoundValue } from '../../rpc/messages/kv.js';
-import type { ReadRules } from '../read/read-rules.js';
-import { type ReadTimes, type RegionReader, TIME_UNKNOWN } from '../read/region-reader.js';
+import type { Proposal } from '../mvcc/proposals.js';
+import { type ReadTimes, type RegionReader, TIME_UNKNOWN } from '../mvcc/region-reader.js';
 import type { RegionMeta } from '../region/metadata.js';
-import type { Proposal } from '../write/proposals.js';
+import type { ReadRules } from '../txn/read-rules.js';
 import { CallRows, type ExecutionHost } from './call-rows.js';
 import { UNAVAILABLE } from './evaluator.js';
 

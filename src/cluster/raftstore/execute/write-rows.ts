@@ -21,18 +21,18 @@ import {
   WRITE_OPERATIONS_MAX,
 } from '../../rpc/messages/kv.js';
 import type { DiskSpace } from '../fitness/disk-space.js';
-import { type RegionReader, TIME_UNKNOWN } from '../read/region-reader.js';
+import { keyLocked, type LockView } from '../mvcc/lock-view.js';
+import type { Proposals } from '../mvcc/proposals.js';
+import { type RegionReader, TIME_UNKNOWN } from '../mvcc/region-reader.js';
+import { changeOf, checkWrite, type EntryDraft, isLive } from '../mvcc/write-evaluator.js';
 import { spanHolds } from '../region/ingest.js';
 import type { RegionMeta } from '../region/metadata.js';
 import { CLOCK_LAG_MS_MAX } from '../time/region-clock.js';
 import { shiftExpiry } from '../time/wall-times.js';
-import { keyLocked, type LockView } from '../txn/lock-view.js';
-import type { Proposals } from '../write/proposals.js';
-import type { Needs, Reservations } from '../write/reservations.js';
-import { rowSetOf } from '../write/row-set.js';
-import { changeOf, checkWrite, type EntryDraft, isLive } from '../write/write-evaluator.js';
 import { CallRows, type ExecutionHost } from './call-rows.js';
 import { RESERVED, UNAVAILABLE } from './evaluator.js';
+import type { Needs, Reservations } from './reservations.js';
+import { rowSetOf } from './row-set.js';
 
 export interface WriteRowsParts {
   readonly region: RegionMeta;

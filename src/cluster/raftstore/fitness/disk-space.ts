@@ -23,10 +23,10 @@ import { isBulkCall } from '../../rpc/messages/ingest.js';
 import type { RowOperation } from '../../rpc/messages/kv.js';
 import { PD_REGION } from '../../rpc/pd-region.js';
 import type { Transport } from '../../rpc/services.js';
-import type { LogBudget } from '../lifecycle/log-budget.js';
 import { type RegionMeta, voterStores } from '../region/metadata.js';
 import type { StoreSizes } from '../status/store-sizes.js';
 import type { Fitness } from './fitness.js';
+import type { LogBudget } from './log-budget.js';
 
 /**
  * The reserve is that of the engine, and at least this much, or as much as RESERVE_SEGMENTS of a log with small

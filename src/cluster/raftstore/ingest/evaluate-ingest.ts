@@ -27,14 +27,14 @@ import {
   PIECES_MAX,
 } from '../../rpc/messages/ingest.js';
 import { hasUpdate } from '../../rpc/messages/kv.js';
+import { keyLocked } from '../mvcc/lock-view.js';
+import type { Proposals } from '../mvcc/proposals.js';
+import { checkKey, deletion, type Write } from '../mvcc/write-evaluator.js';
 import { checkKeyInRegion } from '../region-checks.js';
 import type { RegionEntry } from '../region/entry.js';
 import { type Ingest, spanHolds, spanMeets } from '../region/ingest.js';
 import { refused, refusedFor, type Reply } from '../responses.js';
-import { keyLocked } from '../txn/lock-view.js';
 import type { TxnContext } from '../txn/resolve-lock.js';
-import type { Proposals } from '../write/proposals.js';
-import { checkKey, deletion, type Write } from '../write/write-evaluator.js';
 
 /** The pieces of an abandoned value are garbage after this time, once the safe point has passed it too. */
 const PIECE_TTL_MS = 60_000;

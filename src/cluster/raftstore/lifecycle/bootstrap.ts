@@ -19,13 +19,13 @@ import { hasCode, NokvError } from '../../../base/errors.js';
 import type { RaftLogStore } from '../../../raft/log/raft-log-store.js';
 import { newClusterRecord } from '../../rpc/messages/cluster-record.js';
 import type { BootstrapMessage, PeerMessage } from '../../rpc/messages/peer.js';
+import { emptyRegion, BOOTSTRAP_CONF_VERSION, bootstrappedRegion } from '../cluster/initial-metadata.js';
 import { BootstrapAgreement, WAITS_TO_BE_ADDED } from '../region/bootstrap-agreement.js';
 import { identityOfFirstPeers } from '../region/cluster-identity.js';
 import type { InitialRegion } from '../region/initial-regions.js';
 import type { RegionMeta } from '../region/metadata.js';
 import type { PendingReplica, Regions } from '../regions.js';
 import { refused, type Reply } from '../responses.js';
-import { emptyRegion, BOOTSTRAP_CONF_VERSION, bootstrappedRegion } from './initial-metadata.js';
 
 /** The interval at which a bootstrapping replica repeats its broadcast. */
 const BROADCAST_TICKS = 5;

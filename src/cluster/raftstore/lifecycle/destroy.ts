@@ -29,13 +29,13 @@ import { hasCode, NokvError } from '../../../base/errors.js';
 import { Poller } from '../../../base/time/poll.js';
 import type { RaftLogStore } from '../../../raft/log/raft-log-store.js';
 import type { PeerMessage, RemovalMessage } from '../../rpc/messages/peer.js';
+import { waitingRegion } from '../cluster/initial-metadata.js';
 import { isTransient } from '../fitness/write-stall.js';
 import type { Peer, RaftTimes } from '../peer.js';
 import { WAITS_TO_BE_ADDED } from '../region/bootstrap-agreement.js';
 import type { RegionMeta } from '../region/metadata.js';
 import type { Regions } from '../regions.js';
 import type { Bootstrap } from './bootstrap.js';
-import { waitingRegion } from './initial-metadata.js';
 import type { OrphanedDataCleaner } from './orphaned-data.js';
 
 /** A peer that hears from no leader for this many election timeouts asks whether it was removed. */

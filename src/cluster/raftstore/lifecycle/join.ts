@@ -16,11 +16,11 @@
 import { drawPeerId } from '../../../base/cluster-ids.js';
 import type { Env } from '../../../base/env.js';
 import { NokvError } from '../../../base/errors.js';
+import { emptyRegion, regionPut, waitingRegion } from '../cluster/initial-metadata.js';
 import type { Peer } from '../peer.js';
 import type { RegionDependency } from '../region/metadata.js';
 import type { PendingReplica, Regions } from '../regions.js';
 import type { Bootstrap } from './bootstrap.js';
-import { emptyRegion, regionPut, waitingRegion } from './initial-metadata.js';
 
 export class Joiner {
   readonly #random: Env['random'];

@@ -17,10 +17,10 @@
 import type { LogPosition } from '../../../base/record-log/record-log.js';
 import type { ClusterDb } from '../../../engine/region/cluster-db.js';
 import type { RaftLogStore } from '../../../raft/log/raft-log-store.js';
+import type { LogBudget } from '../fitness/log-budget.js';
 import type { Peer } from '../peer.js';
 import { encodeLogRow, LOG_KEY } from '../region/store-rows.js';
 import { systemPut } from '../system-rows.js';
-import type { LogBudget } from './log-budget.js';
 
 /** After a failed rotation, the log goes on in its segment for this many ticks. */
 const ROTATION_PAUSE_TICKS = 10;

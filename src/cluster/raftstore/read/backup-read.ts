@@ -8,10 +8,10 @@ import { FIRST_KEY, intersectRanges } from '../../../base/key-range.js';
 import type { ClusterDb } from '../../../engine/region/cluster-db.js';
 import { BACKUP_BYTES_MAX, type BackupCall } from '../../rpc/messages/backup.js';
 import type { ScanCall } from '../../rpc/messages/kv.js';
+import { familyNameOf } from '../mvcc/region-reader.js';
 import { checkKeyInRegion } from '../region-checks.js';
 import type { RegionMeta } from '../region/metadata.js';
 import { found, refused, refusedFor, type Reply } from '../responses.js';
-import { familyNameOf } from './region-reader.js';
 
 /** A store holds at most this many tables that are being read or wait for the worker. */
 const TABLES_MAX = 8;

@@ -60,6 +60,12 @@ import type { ValidateCall } from '../../rpc/messages/txn.js';
 import type { ClusterState } from '../cluster/cluster-state.js';
 import type { ExecutionHost } from '../execute/call-rows.js';
 import { ReadRows } from '../execute/read-rows.js';
+import { checkNotLost } from '../fitness/lost-rows.js';
+import type { HeldLock } from '../mvcc/lock-table.js';
+import { keyLocked } from '../mvcc/lock-view.js';
+import type { Proposal, Proposals } from '../mvcc/proposals.js';
+import { type ReadTimes, type RegionReader, TIME_UNKNOWN } from '../mvcc/region-reader.js';
+import { isRefused, type TimestampAssigner } from '../mvcc/timestamp-assignment.js';
 import {
   checkNotMerging,
   checkEpoch,
@@ -69,19 +75,13 @@ import {
 } from '../region-checks.js';
 import { spannedSeveralRegions } from '../region/merge.js';
 import type { RegionMeta } from '../region/metadata.js';
-import { checkNotLost } from '../repair/lost-rows.js';
 import { EXPIRED, found, NO_RESPONSE_ROOM, NOT_LEADER, refusedFor, type Reply } from '../responses.js';
 import { CLOCK_LAG_MS_MAX, type RegionClock } from '../time/region-clock.js';
 import { heldBy } from '../txn/held-history.js';
-import type { HeldLock } from '../txn/lock-table.js';
-import { keyLocked } from '../txn/lock-view.js';
-import type { Proposal, Proposals } from '../write/proposals.js';
-import { isRefused, type TimestampAssigner } from '../write/timestamp-assignment.js';
+import { IS_BEHIND, NEEDS_TIMESTAMP, rangeRead, type ReadRules } from '../txn/read-rules.js';
 import type { PendingRequest } from '../write/write-requests.js';
 import { readBackupTable, scanOf } from './backup-read.js';
 import { DiskWaits } from './disk-waits.js';
-import { IS_BEHIND, NEEDS_TIMESTAMP, rangeRead, type ReadRules } from './read-rules.js';
-import { type ReadTimes, type RegionReader, TIME_UNKNOWN } from './region-reader.js';
 import { staleSnapshotAt } from './stale-read.js';
 
 export interface ReadQueueHost {

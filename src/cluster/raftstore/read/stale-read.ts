@@ -4,7 +4,7 @@ import { NokvError } from '../../../base/errors.js';
 import { lastTimestampOf } from '../../../base/time/timestamp.js';
 import type { ReadSnapshot } from '../../rpc/messages/kv.js';
 import { checkNotBeforeMigration, type RestoreState } from '../../rpc/messages/restore-state.js';
-import { type ReadTimes, TIME_UNKNOWN } from './region-reader.js';
+import { type ReadTimes, TIME_UNKNOWN } from '../mvcc/region-reader.js';
 
 /**
  * Returns the snapshot for a read at `asked`, which names a time if its version is 0. The snapshot is final only when

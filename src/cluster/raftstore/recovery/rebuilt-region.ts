@@ -10,10 +10,10 @@ import { ConfState } from '../../../raft/core/index.js';
 import { isAddress } from '../../rpc/address.js';
 import type { RebuildStep, RebuiltRegion } from '../../rpc/messages/recover.js';
 import { PD_REGION } from '../../rpc/pd-region.js';
-import { emptyRegion } from '../lifecycle/initial-metadata.js';
+import { emptyRegion } from '../cluster/initial-metadata.js';
+import { checkTransaction } from '../mvcc/write-evaluator.js';
 import { MERGED_MAX } from '../region/merge.js';
 import type { RegionMeta } from '../region/metadata.js';
-import { checkTransaction } from '../write/write-evaluator.js';
 import type { LogTail } from './log-tail.js';
 
 /** Leaves room for all later elections, splits and merges. */

@@ -5,7 +5,7 @@
  *    file stays in the tree.
  * 2. A replica is corrupt while it overlaps such keys or a lost range, or while a file on which it has failed is in
  *    quarantine. It keeps voting and appending, because its Raft log is intact, but it is unfit to lead
- *    (fitness/handover.ts).
+ *    (admin/handover.ts).
  * 3. The replica asks the leader for a Raft snapshot.
  * 4. The installation of the snapshot replaces the region's rows, and with them the corrupt table. If the table has
  *    unreadable keys of other regions too, each of them needs a proof first (loss-proofs.ts). Those keys then become
@@ -215,7 +215,7 @@ export class Repair {
   }
 
   /**
-   * Restarts a replica that could not read its locks (txn/lock-table.ts), once the file has left the quarantine. Its
+   * Restarts a replica that could not read its locks (mvcc/lock-table.ts), once the file has left the quarantine. Its
    * range is lost in memory only, because nothing was dropped. If the locks are still unreadable, the new peer marks
    * the range again.
    */

@@ -1,6 +1,6 @@
 /**
  * Keeps a leader's log for a follower that receives a Raft snapshot, from the start of the transfer until the follower
- * has caught up. The ordinary log budget (lifecycle/log-budget.ts) would truncate the entries that were written during
+ * has caught up. The ordinary log budget (fitness/log-budget.ts) would truncate the entries that were written during
  * a long transfer. The follower would then need another snapshot, and under steady writes it would never catch up.
  *
  * The retention ends early if the retained logs exceed their limit, if the disk is nearly full, or if the follower
@@ -9,7 +9,7 @@
 
 import type { Env } from '../../../base/env.js';
 import type { ClusterDb } from '../../../engine/region/cluster-db.js';
-import type { LogBudget } from '../lifecycle/log-budget.js';
+import type { LogBudget } from '../fitness/log-budget.js';
 import type { Peer } from '../peer.js';
 
 /** After its transfer, a follower that acknowledges nothing for this long loses the retention. */

@@ -18,9 +18,9 @@ import type { Failpoints } from '../../../base/failpoints.js';
 import { containsRange } from '../../../base/key-range.js';
 import type { ClusterDb } from '../../../engine/region/cluster-db.js';
 import { LossRefusedError, type QuarantinedFile } from '../../../engine/region/salvager.js';
+import { regionPut } from '../cluster/initial-metadata.js';
 import { hasValueOf } from '../ingest/apply-ingest.js';
 import type { Destroyer } from '../lifecycle/destroy.js';
-import { regionPut } from '../lifecycle/initial-metadata.js';
 import type { OrphanedDataCleaner } from '../lifecycle/orphaned-data.js';
 import type { Peer } from '../peer.js';
 import { assertAdvances } from '../region/invariants.js';
@@ -145,7 +145,7 @@ export class SnapshotInstaller {
       await drained(peer);
       if (this.#dropsPieces(peer, snapshot)) return 'deferred';
       if (snapshot.applied > peer.region.applied) assertAdvances(peer.region, region);
-      // This is a repair, and the replica keeps its log (repair/lost-rows.ts). The entries just applied may have
+      // This is a repair, and the replica keeps its log (fitness/lost-rows.ts). The entries just applied may have
       // changed its epoch.
       else if (peer.coversSnapshot(snapshot)) return 'no longer needed';
       else region = { ...region, origin: peer.region.origin };

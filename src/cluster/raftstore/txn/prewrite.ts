@@ -1,6 +1,6 @@
 /**
  * Prewrite, the first phase of Percolator's two-phase commit. A transaction that writes in one region needs none of
- * this: it commits as one conditional write (write/write-evaluator.ts). A transaction across regions goes through these
+ * this: it commits as one conditional write (mvcc/write-evaluator.ts). A transaction across regions goes through these
  * steps, which its client coordinates:
  *
  * 1. The client gets startTs from PD and chooses one of its keys as the primary key.
@@ -28,9 +28,9 @@ import { locksOf } from '../../../engine/key.js';
 import { encodeLock, type LockRecord } from '../../../engine/store-rows/transaction-rows.js';
 import type { Result } from '../../rpc/messages/calls.js';
 import type { PrewriteCall, RowKey } from '../../rpc/messages/txn.js';
+import { HeldLock } from '../mvcc/lock-table.js';
+import { expiryOf } from '../mvcc/write-evaluator.js';
 import { UNNAMED } from '../row-name.js';
-import { expiryOf } from '../write/write-evaluator.js';
-import { HeldLock } from './lock-table.js';
 import { readCommitRecord, type TxnContext } from './resolve-lock.js';
 
 /**

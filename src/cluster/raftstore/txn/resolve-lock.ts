@@ -25,12 +25,12 @@ import {
 } from '../../../engine/store-rows/transaction-rows.js';
 import type { Result } from '../../rpc/messages/calls.js';
 import type { TransactionId } from '../../rpc/messages/txn.js';
+import type { HeldLock } from '../mvcc/lock-table.js';
+import type { LockView } from '../mvcc/lock-view.js';
+import { deletion, type EntryDraft, type WriteEvaluator } from '../mvcc/write-evaluator.js';
 import type { RegionMeta } from '../region/metadata.js';
 import { UNNAMED } from '../row-name.js';
-import { deletion, type EntryDraft, type WriteEvaluator } from '../write/write-evaluator.js';
 import type { TxnLimits } from './limits.js';
-import type { HeldLock } from './lock-table.js';
-import type { LockView } from './lock-view.js';
 
 /** The state on which the leader evaluates one step of a transaction. */
 export interface TxnContext {

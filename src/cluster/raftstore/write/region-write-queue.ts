@@ -25,6 +25,9 @@ import type { Call } from '../../rpc/messages/calls.js';
 import { isBulkCall } from '../../rpc/messages/ingest.js';
 import { STILL_WAITING } from '../../rpc/messages/txn.js';
 import { isKeepAlive } from '../../rpc/request-cost.js';
+import { holderOfIngest, Reservations } from '../execute/reservations.js';
+import type { Proposal, Waiter } from '../mvcc/proposals.js';
+import { EntryDraft } from '../mvcc/write-evaluator.js';
 import { mergingError } from '../region-checks.js';
 import type { RegionEntry } from '../region/entry.js';
 import { assertProposable } from '../region/invariants.js';
@@ -33,10 +36,7 @@ import { EXPIRED, NOT_LEADER, OVERLOADED, refused, refusedFor, type Reply, writt
 import { leaderTimestamps } from '../time/leader-timestamps.js';
 import type { NodeClocks } from '../time/node-clocks.js';
 import type { StoreTimestamps } from '../time/store-timestamps.js';
-import type { Proposal, Waiter } from './proposals.js';
 import { type EvaluatorHost, RequestEvaluator } from './request-evaluator.js';
-import { holderOfIngest, Reservations } from './reservations.js';
-import { EntryDraft } from './write-evaluator.js';
 import {
   checkCommand,
   type PendingRequest,

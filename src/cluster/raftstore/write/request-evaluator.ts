@@ -20,15 +20,21 @@ import { hasAtomicOperation, type WriteCall } from '../../rpc/messages/kv.js';
 import type { PrewriteCall, ReserveCall, ResolveCall, RowKey } from '../../rpc/messages/txn.js';
 import type { ClusterState } from '../cluster/cluster-state.js';
 import type { ExecutionHost } from '../execute/call-rows.js';
+import { holderOfLocks, LOCK_WAIT_MS, type Reservations, rowsOf } from '../execute/reservations.js';
+import { addAll, rowSetOf, spanOf } from '../execute/row-set.js';
 import { WriteRows } from '../execute/write-rows.js';
 import type { DiskSpace } from '../fitness/disk-space.js';
+import { checkNotLost } from '../fitness/lost-rows.js';
 import { addIngest, addPiece, admitBulkCall, ingestInFlight } from '../ingest/evaluate-ingest.js';
-import type { RegionReader } from '../read/region-reader.js';
+import { keyLocked, type LockView } from '../mvcc/lock-view.js';
+import type { Proposals, Waiter } from '../mvcc/proposals.js';
+import type { RegionReader } from '../mvcc/region-reader.js';
+import type { TimestampAssigner } from '../mvcc/timestamp-assignment.js';
+import type { EntryDraft, Write, WriteEvaluator } from '../mvcc/write-evaluator.js';
 import { checkEpoch, checkKeyInRegion, checkRangeInRegion, checkReadSetInRegion } from '../region-checks.js';
 import { type RegionEntry, UNMET_UPDATE } from '../region/entry.js';
 import type { Ingest } from '../region/ingest.js';
 import type { RegionMeta } from '../region/metadata.js';
-import { checkNotLost } from '../repair/lost-rows.js';
 import {
   FORGOTTEN,
   found,
@@ -46,16 +52,10 @@ import { checkTxnStatus } from '../txn/check-txn-status.js';
 import { commit } from '../txn/commit.js';
 import { heartbeat } from '../txn/heartbeat.js';
 import type { TxnLimits } from '../txn/limits.js';
-import { keyLocked, type LockView } from '../txn/lock-view.js';
 import { LOCK_TTL_MS, prewrite, timestampRefused } from '../txn/prewrite.js';
 import type { TxnContext } from '../txn/resolve-lock.js';
 import { rollback } from '../txn/rollback.js';
 import type { DeduplicationTable } from './deduplication.js';
-import type { Proposals, Waiter } from './proposals.js';
-import { holderOfLocks, LOCK_WAIT_MS, type Reservations, rowsOf } from './reservations.js';
-import { addAll, rowSetOf, spanOf } from './row-set.js';
-import type { TimestampAssigner } from './timestamp-assignment.js';
-import type { EntryDraft, Write, WriteEvaluator } from './write-evaluator.js';
 import { type PendingWrite, timestampsOf } from './write-requests.js';
 
 export interface EvaluatorHost {

@@ -8,8 +8,8 @@ import type { Call, Request } from '../../rpc/messages/calls.js';
 import { INPUT_BYTES_MAX } from '../../rpc/messages/execute.js';
 import { isBulkCall } from '../../rpc/messages/ingest.js';
 import { checkBulkCall } from '../ingest/evaluate-ingest.js';
+import { checkTransaction, checkWrite } from '../mvcc/write-evaluator.js';
 import type { Reply } from '../responses.js';
-import { checkTransaction, checkWrite } from './write-evaluator.js';
 
 /** A request whose client is waiting for the response. */
 export interface PendingRequest {

@@ -119,7 +119,7 @@ export interface HibernateMessage {
 
 /**
  * A store that lacks the cluster identity requests it from another peer of a region, or gets the reply
- * (raftstore/cluster/identity-search.ts). The identity is the random number in the cluster record, not the `clusterId`
+ * (raftstore/lifecycle/identity-search.ts). The identity is the random number in the cluster record, not the `clusterId`
  * string.
  */
 export interface IdentityMessage {
@@ -133,7 +133,7 @@ export interface IdentityMessage {
 }
 
 /**
- * The wall clock of the sender and the time offset of the cluster, in milliseconds (raftstore/time/clock-exchange.ts).
+ * The wall clock of the sender and the time offset of the cluster, in milliseconds (raftstore/clock-exchange.ts).
  */
 export interface ClockMessage {
   readonly wallMs: number;

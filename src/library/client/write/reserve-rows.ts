@@ -1,5 +1,5 @@
 /**
- * The client's side of reservations (raftstore/write/reservations.ts). A reservation is only advice, so this file
+ * The client's side of reservations (raftstore/execute/reservations.ts). A reservation is only advice, so this file
  * ignores failures: the caller then goes on without its turn, and its own calls report an outage.
  */
 

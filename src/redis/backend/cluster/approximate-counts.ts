@@ -6,7 +6,7 @@
 
 import type { Clock } from '../../../base/env.js';
 import { type KeyCounts, NO_EXPIRY } from '../../backend.js';
-import { DATABASES, databaseOf, KEY_ROWS } from '../../keyspace/row-keys.js';
+import { DATABASES, databaseOf, KEY_ROWS } from '../../rows/row-keys.js';
 import type { ClusterReader } from './cluster-reader.js';
 
 /** If a count takes at most this long, it is repeated for every request. */

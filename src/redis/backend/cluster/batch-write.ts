@@ -8,7 +8,7 @@ import type { RowRange } from '../../../base/key-range.js';
 import type { RowOperation, Unchanged, WriteCall } from '../../../cluster/rpc/messages/kv.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
 import { NO_EXPIRY, type Stamp } from '../../backend.js';
-import { databasesIn, exclusiveSpansOf, hasDatabase } from '../../keyspace/row-keys.js';
+import { databasesIn, exclusiveSpansOf, hasDatabase } from '../../rows/row-keys.js';
 import type { Change, Changes } from './changes.js';
 import { familyIn, rowKeyIn } from './cluster-reader.js';
 import type { Dependencies } from './cluster-view.js';

@@ -1,7 +1,7 @@
 /** The uncommitted changes of one or more command closures, indexed by key name (`watchName`). */
 
 import type { Hint, StoredValue } from '../../backend.js';
-import { databaseOf, databasesIn, hasDatabase } from '../../keyspace/row-keys.js';
+import { databaseOf, databasesIn, hasDatabase } from '../../rows/row-keys.js';
 import { SortedNames } from '../sorted-names.js';
 
 export interface Change {

@@ -13,7 +13,7 @@ import { keyAfter } from '../../../engine/key-range.js';
 import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM } from '../../../engine/key.js';
 import { type ClusterCalls, resultOf } from '../../../library/client/cluster-calls.js';
 import { NO_EXPIRY } from '../../backend.js';
-import { exclusiveSpansOf, rowAfter, type RowSpan, spansOf } from '../../keyspace/row-keys.js';
+import { exclusiveSpansOf, rowAfter, type RowSpan, spansOf } from '../../rows/row-keys.js';
 import { EMPTY_KEY } from '../embedded/layout.js';
 import { drawBetween, FEW_KEYS } from '../key-draw.js';
 import { familyOfRow, storedKeyOfRow } from '../local-rows.js';

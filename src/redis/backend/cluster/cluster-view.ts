@@ -22,9 +22,9 @@ import {
   type StoredValue,
   watchName,
 } from '../../backend.js';
-import { idOfElementRow } from '../../keyspace/element-keys.js';
-import { type BoundedSpan, checkRowKey, databaseOf, hasDatabase } from '../../keyspace/row-keys.js';
 import { OVERSIZED } from '../../oversized.js';
+import { idOfElementRow } from '../../rows/element-keys.js';
+import { type BoundedSpan, checkRowKey, databaseOf, hasDatabase } from '../../rows/row-keys.js';
 import { SLICE_MS, spendOnRow } from '../../time-slice.js';
 import { nameAfter } from '../sorted-names.js';
 import { countCheck, countRead, valueToStore } from '../view-rules.js';

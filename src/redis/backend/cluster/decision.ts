@@ -17,10 +17,10 @@
  */
 
 import { CHANGED, type Snapshot, type Stamp } from '../../backend.js';
-import { databaseOf, hasDatabase } from '../../keyspace/row-keys.js';
 import { OVERSIZED } from '../../oversized.js';
 import { Postponed } from '../../postponed.js';
 import { MatchBudget, withMatchBudget } from '../../protocol/glob-pattern.js';
+import { databaseOf, hasDatabase } from '../../rows/row-keys.js';
 import { SLICE_MS, withinSlice } from '../../time-slice.js';
 import type { BatchHost } from './batch-host.js';
 import { Changes } from './changes.js';

@@ -11,7 +11,7 @@ import type { Unchanged } from '../../../cluster/rpc/messages/kv.js';
 import { keyAfter } from '../../../engine/key-range.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
 import { NO_EXPIRY } from '../../backend.js';
-import { databasesIn, spansOf } from '../../keyspace/row-keys.js';
+import { databasesIn, spansOf } from '../../rows/row-keys.js';
 import type { KeyRun } from './snapshot-reads.js';
 
 export class KeySets {

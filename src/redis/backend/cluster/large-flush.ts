@@ -18,9 +18,9 @@ import { type ClusterCalls, resultOf } from '../../../library/client/cluster-cal
 import { isTooMuchToClear } from '../../../library/client/range-deletes.js';
 import { clearRange } from '../../../library/client/ranges.js';
 import { watchName } from '../../backend.js';
-import { databaseOf, hasDatabase } from '../../keyspace/row-keys.js';
 import { tooLargeForCluster } from '../../keyspace/write-limit.js';
 import { partlyDone } from '../../partly-done.js';
+import { databaseOf, hasDatabase } from '../../rows/row-keys.js';
 import { bytesOf } from './batch-write.js';
 import { deleteOf, sharedKeysOf, withSharedDeletes } from './shared-range.js';
 

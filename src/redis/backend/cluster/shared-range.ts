@@ -9,7 +9,7 @@ import { COLLECTIONS_RANGE } from '../../../base/rows/foreign-keys.js';
 import type { RowOperation, ScanCall } from '../../../cluster/rpc/messages/kv.js';
 import { type ClusterCalls, resultOf } from '../../../library/client/cluster-calls.js';
 import { watchName } from '../../backend.js';
-import { databaseOf, rowAfter } from '../../keyspace/row-keys.js';
+import { databaseOf, rowAfter } from '../../rows/row-keys.js';
 
 /** A page is small, because it usually ends in a collection, whose rows are read in vain. */
 const PAGE = { rowsMax: 100, bytesMax: MIB / 4, isReverse: false, isKeysOnly: true, at: undefined } as const;

@@ -13,7 +13,7 @@ import { nothingWritten } from '../../../engine/core/nothing-written.js';
 import type { Db } from '../../../engine/db.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM } from '../../../engine/key.js';
 import type { Durability } from '../../../engine/options.js';
-import { databasesIn, exclusiveSpansOf } from '../../keyspace/row-keys.js';
+import { databasesIn, exclusiveSpansOf } from '../../rows/row-keys.js';
 import type { FullDisk } from './full-disk.js';
 import { COUNT_KEY, EMPTY_KEY, encodeCount, expiryBound, type Counts } from './layout.js';
 import { deleteOf, putOf, rangeDeleteOf } from './operations.js';

@@ -41,9 +41,9 @@ import {
   type View,
   watchName,
 } from '../../backend.js';
-import { isHead } from '../../keyspace/head.js';
-import { type BoundedSpan, DATABASES, mayBeEscaped, type RowSpan } from '../../keyspace/row-keys.js';
 import type { KeyListener, StopListening } from '../../relay.js';
+import { isHead } from '../../rows/head.js';
+import { type BoundedSpan, DATABASES, mayBeEscaped, type RowSpan } from '../../rows/row-keys.js';
 import { ScanCursors } from '../../scan-cursors.js';
 import { familyOfRow, rowOfStored, storedKeyOfRow, storedSpanOf } from '../local-rows.js';
 import { CommitQueue } from './commit-queue.js';

@@ -10,7 +10,7 @@ import type { Db } from '../../../engine/db.js';
 import type { Snapshot as EngineSnapshot } from '../../../engine/read-state/snapshot.js';
 import type { EntryReader } from '../../../engine/read/entry-reader.js';
 import { COUNT_NONE, type Counting, type Snapshot, type StoredValue, type View } from '../../backend.js';
-import { checkRowKey } from '../../keyspace/row-keys.js';
+import { checkRowKey } from '../../rows/row-keys.js';
 import { familyOfRow, storedKeyOfRow } from '../local-rows.js';
 import { familyOfKey, storedKey } from './layout.js';
 import type { PendingWrites } from './pending.js';

@@ -26,10 +26,10 @@ import {
   UNSETTLED,
   watchName,
 } from '../../backend.js';
-import { HEAD_BYTES_MAX, HEAD_BYTES_MIN, isHead, isHeadWith } from '../../keyspace/head.js';
-import { PageCache } from '../../keyspace/page-cache.js';
-import { checkRowKey, databaseOf, exclusiveSpansOf, type RowSpan } from '../../keyspace/row-keys.js';
 import { BorrowedBytes, RedisError } from '../../protocol/reply.js';
+import { HEAD_BYTES_MAX, HEAD_BYTES_MIN, isHead, isHeadWith } from '../../rows/head.js';
+import { PageCache } from '../../rows/page-cache.js';
+import { checkRowKey, databaseOf, exclusiveSpansOf, type RowSpan } from '../../rows/row-keys.js';
 import type { ScanCursors } from '../../scan-cursors.js';
 import { familyOfRow, storedKeyOfRow } from '../local-rows.js';
 import { countCheck, countRead, EXPIRES_AT_MAX, isLive } from '../view-rules.js';

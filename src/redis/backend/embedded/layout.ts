@@ -1,6 +1,6 @@
 /**
  * The system rows of an embedded gateway. The rows of Redis keys are in the default family (see
- * redis/keyspace/row-keys.ts and docs/internals/redis.md).
+ * redis/rows/row-keys.ts and docs/internals/redis.md).
  *
  *   key                                       value
  *   redis/empty                               the value of the empty key of database 0, with its expiry
@@ -19,7 +19,7 @@ import { pooledBytes } from '../../../base/bytes/pooled-bytes.js';
 import { KEY_BYTES_MAX } from '../../../base/limits.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM } from '../../../engine/key.js';
 import { watchName } from '../../backend.js';
-import { databaseOf, DATABASES, EMPTY_KEY, NO_DATABASE, type RowSpan } from '../../keyspace/row-keys.js';
+import { databaseOf, DATABASES, EMPTY_KEY, NO_DATABASE, type RowSpan } from '../../rows/row-keys.js';
 import { rowOfStored } from '../local-rows.js';
 
 export { EMPTY_KEY };

@@ -12,7 +12,7 @@ import { FAMILY_SYSTEM } from '../../../engine/key.js';
 import type { EntryReader } from '../../../engine/read/entry-reader.js';
 import { AT_END, AT_KEY } from '../../../engine/read/key-walk.js';
 import { PassedKeys, watchName } from '../../backend.js';
-import { spansOf } from '../../keyspace/row-keys.js';
+import { spansOf } from '../../rows/row-keys.js';
 import { nameAfter } from '../sorted-names.js';
 import { isLive } from '../view-rules.js';
 import { EMPTY_KEY, familyOfKey, rangeOfSpan, storedKey } from './layout.js';

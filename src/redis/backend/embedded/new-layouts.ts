@@ -4,8 +4,8 @@ import type { BatchInput } from '../../../base/arguments/types.js';
 import { NokvError } from '../../../base/errors.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
 import { NO_EXPIRY } from '../../backend.js';
-import { isLocalId } from '../../keyspace/element-keys.js';
-import { idOfValue, isChunkedHead, isHead } from '../../keyspace/head.js';
+import { isLocalId } from '../../rows/element-keys.js';
+import { idOfValue, isChunkedHead, isHead } from '../../rows/head.js';
 import { earliestExpiryOf } from '../../types/table/table-body.js';
 import { familyOfRow } from '../local-rows.js';
 

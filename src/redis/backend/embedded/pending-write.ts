@@ -4,8 +4,8 @@ import { EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import type { BatchOperation } from '../../../engine/batch.js';
 import { KIND_PUT } from '../../../engine/entry.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
-import { databaseOf, NO_DATABASE } from '../../keyspace/row-keys.js';
 import type { KeyListener } from '../../relay.js';
+import { databaseOf, NO_DATABASE } from '../../rows/row-keys.js';
 import { EMPTY_KEY, nameOfStored } from './layout.js';
 
 /** A put or delete. It implements BatchOperation, so it is passed to the engine without a copy. */

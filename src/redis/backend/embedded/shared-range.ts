@@ -4,7 +4,7 @@ import { COLLECTIONS_RANGE, collectionSpanOf, type ForeignRows } from '../../../
 import type { Db } from '../../../engine/db.js';
 import { rangeOfSpan } from './layout.js';
 
-/** The gateway stores no key with the layout of a collection (keyspace/row-keys.ts), so it needs no claims. */
+/** The gateway stores no key with the layout of a collection (rows/row-keys.ts), so it needs no claims. */
 export const COLLECTION_ROWS: ForeignRows = { spanFrom: collectionSpanOf };
 
 /** Returns the keys that lie among the collections. A flush must delete them one by one. */

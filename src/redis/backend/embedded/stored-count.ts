@@ -14,7 +14,7 @@ import type { Db } from '../../../engine/db.js';
 import { NO_EXPIRY } from '../../../engine/entry.js';
 import { FAMILY_SYSTEM } from '../../../engine/key.js';
 import type { EntryReader } from '../../../engine/read/entry-reader.js';
-import { DATABASES, databaseOf, spansOf } from '../../keyspace/row-keys.js';
+import { DATABASES, databaseOf, spansOf } from '../../rows/row-keys.js';
 import { fromReserve } from './full-disk.js';
 import {
   addCount,

@@ -14,8 +14,8 @@ import { resultOf } from '../../../library/client/cluster-calls.js';
 import { type LockInfo, lockOf } from '../../../library/client/routing/lock-resolver.js';
 import { CHANGED } from '../../backend.js';
 import type { Reply } from '../../protocol/reply.js';
-import type { RemoteOrigin, RemoteRequest } from '../../remote/remote-run.js';
-import type { Script } from '../../scripting/script.js';
+import type { RemoteOrigin, RemoteRequest } from '../../remote-run.js';
+import type { Script } from '../../script.js';
 import type { BatchHost } from '../cluster/batch-host.js';
 import { parseStamp } from '../cluster/batch-write.js';
 import {

@@ -15,8 +15,8 @@ import {
   type StoredValue,
   watchName,
 } from '../../backend.js';
-import { checkRowKey } from '../../keyspace/row-keys.js';
-import { ABANDONED } from '../../remote/remote-run.js';
+import { ABANDONED } from '../../remote-run.js';
+import { checkRowKey } from '../../rows/row-keys.js';
 import { spend, spendOnRow } from '../../time-slice.js';
 import { operationOf } from '../cluster/batch-write.js';
 import type { Change } from '../cluster/changes.js';

@@ -22,8 +22,7 @@ import {
 } from '../../../cluster/raftstore/execute/evaluator.js';
 import type { Hint } from '../../backend.js';
 import type { Reply } from '../../protocol/reply.js';
-import { ProgramRunner, SCRIPT_MISSING } from '../../remote/program-runner.js';
-import { ABANDONED } from '../../remote/remote-run.js';
+import { ABANDONED } from '../../remote-run.js';
 import type { ScriptTools } from '../../scripting/script-engine.js';
 import { SLICE_MS, withinSlice } from '../../time-slice.js';
 import { familyIn, rowKeyIn } from '../cluster/cluster-reader.js';
@@ -41,6 +40,7 @@ import {
   type WatchValue,
 } from './call-format.js';
 import { LeaderView } from './leader-view.js';
+import { ProgramRunner, SCRIPT_MISSING } from './program-runner.js';
 import { ValueReader, ValueWriter } from './value-codec.js';
 
 /** A program with a larger outcome runs in the gateway. */

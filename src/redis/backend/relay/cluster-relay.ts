@@ -14,6 +14,7 @@ import { FAMILY_DEFAULT } from '../../../engine/key.js';
 import type { ReachedCluster } from '../../../library/client/reach-cluster.js';
 import { WatchCalls } from '../../../library/client/watch/watch-calls.js';
 import { watchName } from '../../backend.js';
+import type { ChannelName, KeyListener, Message, Relay, StopListening } from '../../relay.js';
 import {
   DATABASES,
   databaseOf,
@@ -22,8 +23,7 @@ import {
   type RowSpan,
   SECTION_BYTES,
   spansOf,
-} from '../../keyspace/row-keys.js';
-import type { ChannelName, KeyListener, Message, Relay, StopListening } from '../../relay.js';
+} from '../../rows/row-keys.js';
 import { familyIn, rowKeyIn } from '../cluster/cluster-reader.js';
 import { Census } from './census.js';
 import { ExpiryWatch } from './expiry-watch.js';

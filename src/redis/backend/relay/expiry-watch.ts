@@ -10,7 +10,7 @@ import type { ChangedRow } from '../../../cluster/rpc/messages/changes.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
 import { resultOf } from '../../../library/client/cluster-calls.js';
 import { NO_EXPIRY, watchName } from '../../backend.js';
-import { databaseOf, NO_DATABASE, rowAfter, type RowSpan } from '../../keyspace/row-keys.js';
+import { databaseOf, NO_DATABASE, rowAfter, type RowSpan } from '../../rows/row-keys.js';
 import { Subscriber, type RelayHost, type RowListener } from './subscriber.js';
 
 const TICK_MS = 100;

@@ -10,15 +10,15 @@ import { CHANGED, type KeyspaceView } from '../../backend.js';
 import { Postponed } from '../../postponed.js';
 import { withMatchBudget } from '../../protocol/glob-pattern.js';
 import { AbortedError, RedisError, type Reply } from '../../protocol/reply.js';
+import { ABANDONED } from '../../remote-run.js';
 import { mayRunInWorker } from '../../remote/formats.js';
-import { ProgramRunner } from '../../remote/program-runner.js';
-import { ABANDONED } from '../../remote/remote-run.js';
 import { ScanCursors } from '../../scan-cursors.js';
 import type { ScriptTools } from '../../scripting/script-engine.js';
 import { withinSlice } from '../../time-slice.js';
 import { BatchHost } from '../cluster/batch-host.js';
 import { Batch } from '../cluster/batch.js';
 import { Caller, Job, regionOf } from '../cluster/request.js';
+import { ProgramRunner } from '../leader/program-runner.js';
 import { ValueReader, ValueWriter } from '../leader/value-codec.js';
 import {
   END_ABANDONED,

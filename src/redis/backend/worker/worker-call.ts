@@ -5,7 +5,7 @@
 
 import { CHANGED, type Lookups } from '../../backend.js';
 import { AbortedError, RedisError, type Reply } from '../../protocol/reply.js';
-import type { RemoteRun } from '../../remote/remote-run.js';
+import type { RemoteRun } from '../../remote-run.js';
 import type { ScanCursors } from '../../scan-cursors.js';
 import { type CommandRequest, STAYS } from '../cluster/request.js';
 import type { ScriptValue } from '../leader/call-format.js';

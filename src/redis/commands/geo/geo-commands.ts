@@ -1,5 +1,7 @@
 /** The geospatial commands. Their keys are sorted sets (geohash.ts). */
 
+import { word } from '../../arguments/arguments.js';
+import { arg, integerBytes } from '../../arguments/data-arguments.js';
 import type { KeyCommand } from '../../command.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { SYNTAX_ERROR } from '../../protocol/error-text.js';
@@ -7,9 +9,7 @@ import { NIL_ARRAY, type Reply } from '../../protocol/reply.js';
 import { ELEMENT_STEPS, spend } from '../../time-slice.js';
 import type { ScoredMember } from '../../types/zset/score-key.js';
 import { compareScored, SortedSet } from '../../types/zset/sorted-set.js';
-import { word } from '../arguments.js';
 import { GROW, keyCommand, ONE_KEY, READ, TWO_KEYS } from '../command-specs.js';
-import { arg, integerBytes } from '../data-arguments.js';
 import { zadd } from '../zset/add.js';
 import { storeSet } from '../zset/results.js';
 import { coveringRanges, distanceBetween, distanceWithin } from './area.js';

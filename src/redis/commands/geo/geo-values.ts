@@ -1,8 +1,8 @@
 /** Positions and lengths, as arguments and as replies. */
 
+import { word } from '../../arguments/arguments.js';
+import { arg, parseDouble } from '../../arguments/data-arguments.js';
 import { Double, RedisError, type Reply } from '../../protocol/reply.js';
-import { word } from '../arguments.js';
-import { arg, parseDouble } from '../data-arguments.js';
 import { decodePosition, LATITUDE_MAX, LONGITUDE_MAX, type Position } from './geohash.js';
 
 const METERS = new Map(Object.entries({ M: 1, KM: 1000, FT: 0.3048, MI: 1609.34 }));

@@ -1,10 +1,10 @@
 /** The arguments of GEOSEARCH, GEORADIUS and their relatives. Errors come in the same order as in Redis. */
 
+import { word } from '../../arguments/arguments.js';
+import { arg, positionArg } from '../../arguments/data-arguments.js';
 import { SYNTAX_ERROR } from '../../protocol/error-text.js';
 import { RedisError } from '../../protocol/reply.js';
 import type { SortedSet } from '../../types/zset/sorted-set.js';
-import { word } from '../arguments.js';
-import { arg, positionArg } from '../data-arguments.js';
 import type { Shape } from './area.js';
 import { coordinatesArg, floatArg, unitArg } from './geo-values.js';
 import { decodePosition, type Position } from './geohash.js';

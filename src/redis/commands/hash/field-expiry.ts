@@ -1,14 +1,14 @@
 /** Commands that set and read the expiry of the fields of a hash. */
 
+import { arg, countArg, isWord, positionArg } from '../../arguments/data-arguments.js';
+import { goneAfter, invalidExpireTime, lastMsOf } from '../../arguments/expiry-time.js';
 import { NO_EXPIRY } from '../../backend.js';
 import type { KeyCommand } from '../../command.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { RedisError, type Reply } from '../../protocol/reply.js';
 import { FIELD_LAST_MS_MAX } from '../../types/table/field-expiries.js';
 import { GROW_FAST, keyCommand, ONE_KEY, READ_FAST, WRITE_FAST } from '../command-specs.js';
-import { arg, countArg, isWord, positionArg } from '../data-arguments.js';
 import { conditionOf, isAllowed } from '../expire.js';
-import { goneAfter, invalidExpireTime, lastMsOf } from '../expiry-time.js';
 import { saveTable } from '../table/table-changes.js';
 import { hashToChange, hashToRead } from './open-hash.js';
 

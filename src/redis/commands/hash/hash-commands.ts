@@ -1,5 +1,7 @@
 /** The commands on hashes. */
 
+import { arg, integerArg, integerBytes, parseInteger } from '../../arguments/data-arguments.js';
+import { parseLongDouble, ZERO } from '../../arguments/long-double.js';
 import { NO_EXPIRY } from '../../backend.js';
 import type { KeyCommand } from '../../command.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
@@ -8,8 +10,6 @@ import { OK, RedisError, type Reply, ReplyMap } from '../../protocol/reply.js';
 import type { MemberTable } from '../../types/table/member-table.js';
 import { GROW_FAST, keyCommand, ONE_KEY, READ, READ_FAST, WRITE_FAST } from '../command-specs.js';
 import { floatSumOf, sumOf } from '../counters.js';
-import { arg, integerArg, integerBytes, parseInteger } from '../data-arguments.js';
-import { parseLongDouble, ZERO } from '../long-double.js';
 import { randomCountArg, randomMembers, randomNames } from '../table/random-members.js';
 import { allEntries, allNames, allValues } from '../table/reply-size.js';
 import { deleteMembers, saveTable } from '../table/table-changes.js';

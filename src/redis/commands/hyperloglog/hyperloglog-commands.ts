@@ -1,5 +1,6 @@
 /** The commands of HyperLogLogs. Unlike in Redis, PFCOUNT does not store its result: a read never needs a commit. */
 
+import { arg, INT64_MAX, isWord, narrow } from '../../arguments/data-arguments.js';
 import { NO_EXPIRY, type StoredValue } from '../../backend.js';
 import type { KeyCommand } from '../../command.js';
 import { EVENT_STRING } from '../../keyspace/events.js';
@@ -8,7 +9,6 @@ import { shown } from '../../protocol/error-text.js';
 import { OK, RedisError, type Reply, SimpleString } from '../../protocol/reply.js';
 import { ELEMENT_STEPS, spend } from '../../time-slice.js';
 import { ALL_ARGUMENTS, GROW, GROW_FAST, keyCommand, ONE_KEY, READ } from '../command-specs.js';
-import { arg, INT64_MAX, isWord, narrow } from '../data-arguments.js';
 import {
   cachedCount,
   checkHeader,

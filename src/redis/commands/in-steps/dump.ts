@@ -1,10 +1,10 @@
 /** The stepwise form of DUMP. A bulk string begins with its length, so the payload is first built in memory. */
 
+import { arg } from '../../arguments/data-arguments.js';
 import type { StepwiseRead } from '../../large-reads/large-read.js';
 import { Crc64 } from '../../rdb/crc64.js';
 import { writeVersion } from '../../rdb/payload.js';
 import { beginValue } from '../../rdb/write-value.js';
-import { arg } from '../data-arguments.js';
 import { DumpOutput, valueToDump } from '../dump.js';
 
 /** Computing the checksum of this many bytes counts as one element of a step. */

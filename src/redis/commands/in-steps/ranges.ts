@@ -1,12 +1,12 @@
 /** The stepwise forms of the reads whose length is known in advance. They send each portion as soon as it is read. */
 
+import { arg, positionArg } from '../../arguments/data-arguments.js';
 import type { StepwiseRead } from '../../large-reads/large-read.js';
 import type { Steps } from '../../large-reads/steps.js';
 import { NIL_ARRAY, type Reply, type ReplyHeader } from '../../protocol/reply.js';
 import { MemberTable } from '../../types/table/member-table.js';
 import { namesIn, slotCount } from '../../types/table/table-slots.js';
 import { SortedSet } from '../../types/zset/sorted-set.js';
-import { arg, positionArg } from '../data-arguments.js';
 import { valuesOfFields } from '../hash/hash-commands.js';
 import { rangeIn } from '../list/elements.js';
 import { openList } from '../list/list-key.js';

@@ -3,10 +3,10 @@
  * streamed.
  */
 
+import { arg } from '../../arguments/data-arguments.js';
 import type { StepwiseRead } from '../../large-reads/large-read.js';
 import { sortInSteps } from '../../large-reads/merge-sort.js';
 import type { Steps } from '../../large-reads/steps.js';
-import { arg } from '../data-arguments.js';
 import { comparisonOf, limitOf, lookUp, optionsOf, scoreOf, type SortOptions, sourceOf } from '../sort/sort.js';
 import { arrayOf, ranksOfPart } from './ranges.js';
 

@@ -1,10 +1,10 @@
 /** Commands that find the elements of a list by position or by value. */
 
+import { arg, countArg, isWord, negatableArg, positionArg } from '../../arguments/data-arguments.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { NO_SUCH_KEY, SYNTAX_ERROR } from '../../protocol/error-text.js';
 import { OK, RedisError, type Reply } from '../../protocol/reply.js';
 import type { List } from '../../types/list/list.js';
-import { arg, countArg, isWord, negatableArg, positionArg } from '../data-arguments.js';
 import { openList, saveList } from './list-key.js';
 
 const OUT_OF_RANGE = new RedisError('ERR index out of range');

@@ -1,5 +1,7 @@
 /** Commands at the ends of lists: pushes, pops and moves, with their blocking forms. */
 
+import { arg, isWord } from '../../arguments/data-arguments.js';
+import { timeoutArg } from '../../arguments/timeout-argument.js';
 import type { KeyCommand } from '../../command.js';
 import { EVENT_LIST } from '../../keyspace/events.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
@@ -7,9 +9,7 @@ import { SYNTAX_ERROR, wrongArity } from '../../protocol/error-text.js';
 import { NIL_ARRAY, type Reply } from '../../protocol/reply.js';
 import { List, type Side } from '../../types/list/list.js';
 import { quickPop, quickPush } from '../../types/list/quick-ends.js';
-import { arg, isWord } from '../data-arguments.js';
 import { type MultiPop, multiPopOf, popCountArg } from '../pop-arguments.js';
-import { timeoutArg } from '../timeout-argument.js';
 import { openList, saveList } from './list-key.js';
 
 type Run = KeyCommand['run'];

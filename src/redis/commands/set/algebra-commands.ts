@@ -1,5 +1,6 @@
 /** SINTER, SUNION, SDIFF, their STORE forms, and SINTERCARD. */
 
+import { arg, countArg, isWord } from '../../arguments/data-arguments.js';
 import { COUNT_NONE, COUNT_VALUES } from '../../backend.js';
 import type { KeyCommand } from '../../command.js';
 import { numKeysAt } from '../../key-positions.js';
@@ -10,7 +11,6 @@ import { RedisError, type Reply, ReplySet } from '../../protocol/reply.js';
 import { inIntsetOrder, MemberTable } from '../../types/table/member-table.js';
 import { difference, intersection, LEAST_SIZES, union } from '../../types/table/set-algebra.js';
 import { ALL_ARGUMENTS, GROW, keyCommand, NO_KEYS, READ } from '../command-specs.js';
-import { arg, countArg, isWord } from '../data-arguments.js';
 import { collectNames } from '../table/reply-size.js';
 import { saveTable } from '../table/table-changes.js';
 

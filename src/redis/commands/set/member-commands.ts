@@ -1,12 +1,12 @@
 /** The commands on the members of a set. */
 
+import { arg } from '../../arguments/data-arguments.js';
 import type { KeyCommand } from '../../command.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { SYNTAX_ERROR } from '../../protocol/error-text.js';
 import { type Reply, ReplySet } from '../../protocol/reply.js';
 import { MemberTable } from '../../types/table/member-table.js';
 import { GROW_FAST, keyCommand, ONE_KEY, READ, READ_FAST, TWO_KEYS, WRITE_FAST } from '../command-specs.js';
-import { arg } from '../data-arguments.js';
 import { popCountArg } from '../pop-arguments.js';
 import { randomCountArg, randomMembers, randomNames, randomSlot } from '../table/random-members.js';
 import { allNames } from '../table/reply-size.js';

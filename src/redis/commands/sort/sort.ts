@@ -2,20 +2,20 @@
 
 import { compareArrays, EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import { KEY_BYTES_MAX, MIB } from '../../../base/limits.js';
+import { arg, isWord, parseDouble, positionArg } from '../../arguments/data-arguments.js';
 import { COUNT_NONE, COUNT_VALUES } from '../../backend.js';
 import type { KeyCommand } from '../../command.js';
 import { EVENT_GENERIC, EVENT_LIST } from '../../keyspace/events.js';
 import { type Keyspace, WRONG_TYPE } from '../../keyspace/keyspace.js';
-import { rowKeyOf } from '../../keyspace/row-keys.js';
 import { SYNTAX_ERROR } from '../../protocol/error-text.js';
 import { RedisError, type Reply } from '../../protocol/reply.js';
+import { rowKeyOf } from '../../rows/row-keys.js';
 import { ELEMENT_STEPS, spend } from '../../time-slice.js';
 import { List } from '../../types/list/list.js';
 import { MemberTable } from '../../types/table/member-table.js';
 import { namesIn } from '../../types/table/table-slots.js';
 import { SortedSet } from '../../types/zset/sorted-set.js';
 import { GROW, keyCommand, ONE_KEY, READ } from '../command-specs.js';
-import { arg, isWord, parseDouble, positionArg } from '../data-arguments.js';
 
 /** Size limits, because a sort happens entirely in memory. */
 const ELEMENTS_MAX = 5_000_000;

@@ -1,11 +1,11 @@
 /** XCLAIM and XAUTOCLAIM: a consumer takes over pending entries that others have left idle. */
 
+import { arg, clamp, INT64_MAX, integerArg, isWord } from '../../arguments/data-arguments.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { SYNTAX_ERROR } from '../../protocol/error-text.js';
 import { RedisError, type Reply } from '../../protocol/reply.js';
 import type { Consumer } from '../../types/stream/consumers.js';
 import { ID_MAX, idText, type StreamId } from '../../types/stream/stream-id.js';
-import { arg, clamp, INT64_MAX, integerArg, isWord } from '../data-arguments.js';
 import { firstIdOf, idOf, parseId } from './id-arguments.js';
 import { idleMs } from './pending.js';
 import { entryReply, quotedName } from './replies.js';

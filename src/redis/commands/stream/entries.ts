@@ -1,5 +1,6 @@
 /** Commands on the entries of a stream: XADD, XTRIM, XDEL, XLEN, XRANGE, XREVRANGE and XSETID. */
 
+import { arg, integerArg, isWord, positionArg, STRING_BYTES_MAX } from '../../arguments/data-arguments.js';
 import type { KeyCommand } from '../../command.js';
 import { EVENT_STREAM } from '../../keyspace/events.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
@@ -9,7 +10,6 @@ import { NIL_ARRAY, OK, RedisError, type Reply } from '../../protocol/reply.js';
 import { fieldsBytes } from '../../types/stream/entry-fields.js';
 import { ID_MAX, idText, PART_MAX, streamId, type StreamId } from '../../types/stream/stream-id.js';
 import { Stream } from '../../types/stream/stream.js';
-import { arg, integerArg, isWord, positionArg, STRING_BYTES_MAX } from '../data-arguments.js';
 import { firstIdOf, idOf, lastIdOf } from './id-arguments.js';
 import { entryReply } from './replies.js';
 import { openStream, saveStream } from './stream-key.js';

@@ -1,8 +1,8 @@
 /** Stream ids as arguments: `ms-seq` or `ms`; in ranges also `-`, `+` and `(id`. */
 
+import { INT64_MIN, isWord } from '../../arguments/data-arguments.js';
 import { RedisError } from '../../protocol/reply.js';
 import { ID_MAX, PART_MAX, type StreamId, streamId } from '../../types/stream/stream-id.js';
-import { INT64_MIN, isWord } from '../data-arguments.js';
 
 const INVALID_ID = new RedisError('ERR Invalid stream ID specified as stream command argument');
 const INVALID_START = new RedisError('ERR invalid start ID for the interval');

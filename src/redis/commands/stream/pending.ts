@@ -1,11 +1,11 @@
 /** XACK and XPENDING: entries that were delivered to a consumer and wait for its acknowledgement. */
 
+import { arg, isWord, positionArg } from '../../arguments/data-arguments.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { SYNTAX_ERROR } from '../../protocol/error-text.js';
 import { NIL_ARRAY, type Reply } from '../../protocol/reply.js';
 import type { Group, PendingEntry } from '../../types/stream/group.js';
 import { idText } from '../../types/stream/stream-id.js';
-import { arg, isWord, positionArg } from '../data-arguments.js';
 import { firstIdOf, idOf, lastIdOf } from './id-arguments.js';
 import { counterReply } from './replies.js';
 import { groupOfCommand, openGroup } from './stream-key.js';

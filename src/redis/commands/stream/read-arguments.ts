@@ -1,11 +1,11 @@
 /** The arguments of XREAD and XREADGROUP. */
 
+import { word } from '../../arguments/arguments.js';
+import { arg, isWord, positionArg } from '../../arguments/data-arguments.js';
+import { timeoutArg } from '../../arguments/timeout-argument.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { SYNTAX_ERROR } from '../../protocol/error-text.js';
 import { RedisError } from '../../protocol/reply.js';
-import { word } from '../arguments.js';
-import { arg, isWord, positionArg } from '../data-arguments.js';
-import { timeoutArg } from '../timeout-argument.js';
 
 /** How many arguments each option takes, with its name. */
 const OPTION_LENGTHS: ReadonlyMap<string, number> = new Map([

@@ -3,12 +3,12 @@
  * waits.
  */
 
+import { arg, isWord } from '../../arguments/data-arguments.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { NIL_ARRAY, RedisError, type Reply, ReplyMap } from '../../protocol/reply.js';
 import { advance } from '../../types/stream/progress.js';
 import { ID_MAX, idText, type StreamId } from '../../types/stream/stream-id.js';
 import type { Stream, StreamEntry } from '../../types/stream/stream.js';
-import { arg, isWord } from '../data-arguments.js';
 import { idOf } from './id-arguments.js';
 import { type ReadRequest, readRequestOf } from './read-arguments.js';
 import { entryReply, noKeyOrGroup } from './replies.js';

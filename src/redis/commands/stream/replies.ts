@@ -1,9 +1,9 @@
 /** Replies and errors that several stream commands share. */
 
+import { arg, narrow } from '../../arguments/data-arguments.js';
 import { RedisError, type Reply } from '../../protocol/reply.js';
 import { idText } from '../../types/stream/stream-id.js';
 import type { StreamEntry } from '../../types/stream/stream.js';
-import { arg, narrow } from '../data-arguments.js';
 
 const NAME_BYTES_SHOWN = 4096;
 

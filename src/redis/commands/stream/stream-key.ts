@@ -1,13 +1,13 @@
 /** Opens and saves the stream of a key, its groups and consumers. */
 
+import { arg } from '../../arguments/data-arguments.js';
 import { EVENT_STREAM } from '../../keyspace/events.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
-import { rowKeyOf } from '../../keyspace/row-keys.js';
 import { RedisError } from '../../protocol/reply.js';
+import { rowKeyOf } from '../../rows/row-keys.js';
 import type { Consumer } from '../../types/stream/consumers.js';
 import type { Group } from '../../types/stream/group.js';
 import { Stream } from '../../types/stream/stream.js';
-import { arg } from '../data-arguments.js';
 import { noKeyOrGroup, quotedName } from './replies.js';
 
 export interface OpenGroup {

@@ -1,11 +1,11 @@
 /** XGROUP: creates, changes and deletes consumer groups and their consumers. */
 
+import { helpSubcommand, subcommand, type Subcommands } from '../../arguments/arguments.js';
+import { arg, integerArg, isWord } from '../../arguments/data-arguments.js';
 import type { KeyCommand } from '../../command.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { OK, RedisError, type Reply } from '../../protocol/reply.js';
 import { Stream } from '../../types/stream/stream.js';
-import { helpSubcommand, subcommand, type Subcommands } from '../arguments.js';
-import { arg, integerArg, isWord } from '../data-arguments.js';
 import { boundOf, idOf } from './id-arguments.js';
 import { badSubcommand } from './replies.js';
 import { groupOfSubcommand, openStream, saveStream } from './stream-key.js';

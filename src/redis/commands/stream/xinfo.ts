@@ -1,5 +1,7 @@
 /** XINFO: describes a stream, its groups and their consumers. */
 
+import { helpSubcommand, subcommand, type Subcommands, word } from '../../arguments/arguments.js';
+import { arg, positionArg } from '../../arguments/data-arguments.js';
 import type { KeyCommand } from '../../command.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { NO_SUCH_KEY } from '../../protocol/error-text.js';
@@ -9,8 +11,6 @@ import type { Group } from '../../types/stream/group.js';
 import { lagOf } from '../../types/stream/progress.js';
 import { ID_MAX, idText } from '../../types/stream/stream-id.js';
 import type { Stream } from '../../types/stream/stream.js';
-import { helpSubcommand, subcommand, type Subcommands, word } from '../arguments.js';
-import { arg, positionArg } from '../data-arguments.js';
 import { idleMs, pendingReply } from './pending.js';
 import { badSubcommand, counterReply, entryReply } from './replies.js';
 import { groupOfSubcommand, lastSeenAt, openStream } from './stream-key.js';

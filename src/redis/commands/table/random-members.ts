@@ -1,10 +1,10 @@
 /** Random members for HRANDFIELD, SRANDMEMBER, SPOP and ZRANDMEMBER. Every member has the same chance. */
 
+import { arg, INT64_MAX, integerArg, isWord, negatableArg, STRING_BYTES_MAX } from '../../arguments/data-arguments.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { SYNTAX_ERROR } from '../../protocol/error-text.js';
 import { RedisError, type Reply } from '../../protocol/reply.js';
 import type { MemberTable } from '../../types/table/member-table.js';
-import { arg, INT64_MAX, integerArg, isWord, negatableArg, STRING_BYTES_MAX } from '../data-arguments.js';
 import { allNames, checkReplySize, REPLY_MEMBERS_MAX } from './reply-size.js';
 
 /** With a negative count, a short command can ask for a reply of any size. */

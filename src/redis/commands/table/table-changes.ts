@@ -1,9 +1,9 @@
 /** What the commands that change hashes and sets share. */
 
+import { arg } from '../../arguments/data-arguments.js';
 import { EVENT_GENERIC, EVENT_HASH, EVENT_SET } from '../../keyspace/events.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import type { MemberTable } from '../../types/table/member-table.js';
-import { arg } from '../data-arguments.js';
 
 /** Saves a table that has changed, and sends the keyspace events. */
 export function saveTable(keyspace: Keyspace, key: Uint8Array, table: MemberTable, event: string): void {

@@ -3,11 +3,11 @@
  * slots only, so one that stays is never missed, and the server remembers nothing.
  */
 
+import { arg } from '../../arguments/data-arguments.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { matchesGlob } from '../../protocol/glob-pattern.js';
 import type { Reply } from '../../protocol/reply.js';
 import type { MemberTable } from '../../types/table/member-table.js';
-import { arg } from '../data-arguments.js';
 import { cursorNumber, scanOptionsOf } from '../scan-arguments.js';
 
 /** COUNT is a hint. */

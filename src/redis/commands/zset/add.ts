@@ -1,11 +1,11 @@
 /** ZADD and ZINCRBY. */
 
+import { arg, isWord, parseDouble } from '../../arguments/data-arguments.js';
 import type { KeyCommand } from '../../command.js';
 import { NOT_A_FLOAT, SYNTAX_ERROR } from '../../protocol/error-text.js';
 import { RedisError } from '../../protocol/reply.js';
 import type { ScoredMember } from '../../types/zset/score-key.js';
 import { SortedSet } from '../../types/zset/sorted-set.js';
-import { arg, isWord, parseDouble } from '../data-arguments.js';
 import { saveSet, scoreReply } from './results.js';
 
 /** The bit of each option is given by its index in this list. */

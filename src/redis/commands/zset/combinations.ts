@@ -1,5 +1,6 @@
 /** ZUNION, ZINTER and ZDIFF, with their forms that store or count. */
 
+import { arg, countArg, isWord, parseDouble, positionArg } from '../../arguments/data-arguments.js';
 import type { KeyCommand } from '../../command.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { NEGATIVE_LIMIT, SYNTAX_ERROR } from '../../protocol/error-text.js';
@@ -19,7 +20,6 @@ import {
   union,
 } from '../../types/zset/algebra.js';
 import { SortedSet } from '../../types/zset/sorted-set.js';
-import { arg, countArg, isWord, parseDouble, positionArg } from '../data-arguments.js';
 import { expectStore, membersReply, storeSet } from './results.js';
 
 export type Name = 'zunion' | 'zinter' | 'zdiff';

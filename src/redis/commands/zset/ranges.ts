@@ -1,12 +1,12 @@
 /** Commands that read, store, count or remove a range of a sorted set. */
 
+import { arg, isWord, parseDouble, positionArg } from '../../arguments/data-arguments.js';
 import type { KeyCommand } from '../../command.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { SYNTAX_ERROR } from '../../protocol/error-text.js';
 import { RedisError, type Reply } from '../../protocol/reply.js';
 import type { ScoredMember } from '../../types/zset/score-key.js';
 import { COMPACT_BYTES_MAX, COMPACT_MEMBERS_MAX, SortedSet } from '../../types/zset/sorted-set.js';
-import { arg, isWord, parseDouble, positionArg } from '../data-arguments.js';
 import { expectStore, membersReply, saveSet, storeSet } from './results.js';
 
 type Run = KeyCommand['run'];

@@ -1,5 +1,7 @@
 /** The commands of sorted sets. */
 
+import { arg, isWord } from '../../arguments/data-arguments.js';
+import { timeoutArg } from '../../arguments/timeout-argument.js';
 import type { CommandFlag, KeyCommand } from '../../command.js';
 import { numKeysAt } from '../../key-positions.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
@@ -22,12 +24,10 @@ import {
   WRITE,
   WRITE_FAST,
 } from '../command-specs.js';
-import { arg, isWord } from '../data-arguments.js';
 import { type MultiPop, multiPopOf, popCountArg } from '../pop-arguments.js';
 import { cursorNumber, scanOptionsOf } from '../scan-arguments.js';
 import { randomCountArg, randomMembers, randomSlot } from '../table/random-members.js';
 import { readAheadStart, scanStep } from '../table/table-scan.js';
-import { timeoutArg } from '../timeout-argument.js';
 import { zadd, zincrby } from './add.js';
 import { combine, combineAndStore, zintercard } from './combinations.js';
 import { countRange, readRange, removeRange, zrangestore } from './ranges.js';

@@ -7,13 +7,13 @@
  */
 
 import { RedisError } from '../../protocol/reply.js';
+import { FLAGS } from '../../script.js';
 import { lineOf } from '../lua-to-reply.js';
 import { FUNCTION, GLOBALS, NIL, TABLE } from '../lua/c-api.js';
 import type { Lua } from '../lua/lua.js';
 import { type Proxies, refuseMissingFields } from '../lua/read-only.js';
 import { compileSource } from '../lua/standard-library.js';
 import { fail } from '../redis-library.js';
-import { FLAGS } from '../script.js';
 import { CATALOG_BYTES_MAX, FUNCTIONS_MAX, TOO_MANY_FUNCTIONS } from './library-rows.js';
 import { type FunctionInfo, type LibraryCode, nameProblem } from './library.js';
 

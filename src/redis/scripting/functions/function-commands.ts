@@ -1,10 +1,10 @@
 /** FCALL, FCALL_RO and FUNCTION. See docs/guides/redis-scripts.md. */
 
-import { OUT_OF_MEMORY } from '../../cache/admission.js';
+import { subcommand, word } from '../../arguments/arguments.js';
+import { arg, parseInteger } from '../../arguments/data-arguments.js';
 import type { DataCommand } from '../../command.js';
-import { subcommand, word } from '../../commands/arguments.js';
 import { keyCommand, NO_KEYS } from '../../commands/command-specs.js';
-import { arg, parseInteger } from '../../commands/data-arguments.js';
+import { OUT_OF_MEMORY } from '../../commands/size-admission.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { RedisError } from '../../protocol/reply.js';
 import { Invocation } from '../invocation.js';

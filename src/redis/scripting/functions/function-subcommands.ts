@@ -3,8 +3,8 @@
  * them.
  */
 
-import { helpSubcommand, type Subcommands, word } from '../../commands/arguments.js';
-import { arg, isWord } from '../../commands/data-arguments.js';
+import { helpSubcommand, type Subcommands, word } from '../../arguments/arguments.js';
+import { arg, isWord } from '../../arguments/data-arguments.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { shown, tooManyArguments } from '../../protocol/error-text.js';
 import { matchesGlob } from '../../protocol/glob-pattern.js';

@@ -17,8 +17,8 @@ import { asBuffer } from '../../../base/bytes/bytes.js';
 import { MIB } from '../../../base/limits.js';
 import { COUNT_NONE } from '../../backend.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
-import { LIBRARY_ROWS } from '../../keyspace/row-keys.js';
 import { RedisError } from '../../protocol/reply.js';
+import { LIBRARY_ROWS } from '../../rows/row-keys.js';
 import type { FunctionCall, FunctionInfo, LibraryCounts, LoadedLibrary } from './library.js';
 
 /** FUNCTION FLUSH must be able to delete all rows in one write of a cluster. */

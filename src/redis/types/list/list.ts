@@ -12,8 +12,8 @@ import { copyBytes } from '../../../base/bytes/bytes.js';
 import { putVarint, varintLength, VarintReader } from '../../../base/bytes/codec.js';
 import { MIB } from '../../../base/limits.js';
 import type { Collection } from '../../keyspace/collection.js';
+import { portionsOf } from '../../keyspace/portions.js';
 import type { BulkArray } from '../../protocol/reply.js';
-import { portionsOf } from '../portions.js';
 import { sampledSize } from '../sampled-size.js';
 import { CHUNK_BYTES_MAX, ChunkTree, type RunEdit } from './chunk-tree.js';
 import {

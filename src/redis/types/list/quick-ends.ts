@@ -7,8 +7,8 @@
 import { putVarint, varintLength } from '../../../base/bytes/codec.js';
 import { pooledCopy, pooledShifted } from '../../../base/bytes/pooled-bytes.js';
 import type { Collection } from '../../keyspace/collection.js';
-import { bodyStart } from '../../keyspace/head.js';
-import { requireIntact } from '../../keyspace/intact.js';
+import { bodyStart } from '../../rows/head.js';
+import { requireIntact } from '../../rows/intact.js';
 import { varintAt, varintEnd } from '../table/varint-at.js';
 import { SHORT_BYTES_MAX } from './element-rows.js';
 import { END_BYTES_MAX, PACKED_BYTES_MAX, type Side } from './list.js';

@@ -9,7 +9,7 @@
 import { copyBytes } from '../../../base/bytes/bytes.js';
 import { putVarint, varintLength } from '../../../base/bytes/codec.js';
 import { pooledBytes } from '../../../base/bytes/pooled-bytes.js';
-import { requireIntact } from '../../keyspace/intact.js';
+import { requireIntact } from '../../rows/intact.js';
 
 export function itemBytes(payloadLength: number): number {
   return varintLength(2 * payloadLength) + payloadLength;

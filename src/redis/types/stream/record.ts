@@ -11,7 +11,7 @@ import { ByteReader } from '../../../base/bytes/byte-reader.js';
 import { bufferOver, copyBytes } from '../../../base/bytes/bytes.js';
 import { putVarint } from '../../../base/bytes/codec.js';
 import { pooledBytes } from '../../../base/bytes/pooled-bytes.js';
-import { requireIntact } from '../../keyspace/intact.js';
+import { requireIntact } from '../../rows/intact.js';
 import { type StreamId, streamId } from './stream-id.js';
 
 const FIELD_BYTES_MAX = 18;

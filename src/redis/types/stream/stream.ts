@@ -9,8 +9,8 @@
 import { assert } from '../../../base/assert.js';
 import { KIB, MIB } from '../../../base/limits.js';
 import type { Collection } from '../../keyspace/collection.js';
+import { portionsOf } from '../../keyspace/portions.js';
 import { DEFAULT_SETTINGS } from '../../keyspace/settings.js';
-import { portionsOf } from '../portions.js';
 import { type TreeEntry, TreeRows } from '../tree/tree-rows.js';
 import { decodeFields, encodeFields } from './entry-fields.js';
 import { EntryIndex } from './entry-index.js';

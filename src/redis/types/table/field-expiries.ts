@@ -13,7 +13,7 @@
 import { putVarint, varintLength } from '../../../base/bytes/codec.js';
 import { NO_EXPIRY } from '../../backend.js';
 import type { Collection } from '../../keyspace/collection.js';
-import { requireIntact } from '../../keyspace/intact.js';
+import { requireIntact } from '../../rows/intact.js';
 import { TreeRows } from '../tree/tree-rows.js';
 import { Tree } from '../tree/tree.js';
 import { NO_VALUE } from './members.js';

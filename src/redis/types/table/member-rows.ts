@@ -15,7 +15,7 @@ import { copyBytes, equalBytes } from '../../../base/bytes/bytes.js';
 import { putVarint, varintLength } from '../../../base/bytes/codec.js';
 import { pooledBytes, pooledPart } from '../../../base/bytes/pooled-bytes.js';
 import type { Collection } from '../../keyspace/collection.js';
-import { requireIntact } from '../../keyspace/intact.js';
+import { requireIntact } from '../../rows/intact.js';
 import { LONG_NAME_BYTES, refOf } from './member-ref.js';
 import { type Members, NO_VALUE, slotRange } from './members.js';
 import { varintAt, varintEnd } from './varint-at.js';

@@ -9,8 +9,8 @@
  * Call `save` after changes.
  */
 
+import { parseInteger } from '../../arguments/data-arguments.js';
 import { NO_EXPIRY } from '../../backend.js';
-import { parseInteger } from '../../commands/data-arguments.js';
 import type { Collection } from '../../keyspace/collection.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import type { CollectionKind } from '../collection-kind.js';

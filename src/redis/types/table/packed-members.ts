@@ -10,7 +10,7 @@
 import { bufferOver, copyBytes, equalBytes } from '../../../base/bytes/bytes.js';
 import { putVarint, varintLength } from '../../../base/bytes/codec.js';
 import { pooledCopy, pooledShifted } from '../../../base/bytes/pooled-bytes.js';
-import { requireIntact } from '../../keyspace/intact.js';
+import { requireIntact } from '../../rows/intact.js';
 import { spend } from '../../time-slice.js';
 import type { Members } from './members.js';
 import { varintAt, varintEnd } from './varint-at.js';

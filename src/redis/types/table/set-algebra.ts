@@ -1,6 +1,6 @@
 /** Intersection, union and difference of one or more sets. Each gives its members once, and reads as it goes. */
 
-import { portionsOf } from '../portions.js';
+import { portionsOf } from '../../keyspace/portions.js';
 import { NameSet } from './member-ref.js';
 import type { MemberTable } from './member-table.js';
 import { slotRange } from './members.js';

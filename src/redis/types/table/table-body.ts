@@ -8,9 +8,9 @@ import { putVarint, varintLength } from '../../../base/bytes/codec.js';
 import { pooledBytes } from '../../../base/bytes/pooled-bytes.js';
 import { NO_EXPIRY } from '../../backend.js';
 import type { Collection } from '../../keyspace/collection.js';
-import { collectionIdOf } from '../../keyspace/element-keys.js';
-import { bodyStart, typeOfValue } from '../../keyspace/head.js';
 import { fieldDueKey } from '../../keyspace/ownership.js';
+import { collectionIdOf } from '../../rows/element-keys.js';
+import { bodyStart, typeOfValue } from '../../rows/head.js';
 import { MemberRows } from './member-rows.js';
 import { varintAt, varintEnd } from './varint-at.js';
 

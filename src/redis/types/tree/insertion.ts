@@ -24,7 +24,7 @@ import {
   VALUE_BYTES_MAX,
   withChildEntries,
   withFirstKey,
-} from './page.js';
+} from '../../rows/page.js';
 import { childIndex, keyIndex } from './search.js';
 import type { TreeEntry, TreeRows } from './tree-rows.js';
 

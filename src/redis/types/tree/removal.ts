@@ -20,7 +20,7 @@ import {
   storedKeyAt,
   withChildEntries,
   withFirstKey,
-} from './page.js';
+} from '../../rows/page.js';
 import { childIndex, keyIndex, visitCells } from './search.js';
 import type { TreeRows } from './tree-rows.js';
 

@@ -1,7 +1,7 @@
 /** Finds the cells of a tree, by key and by rank. */
 
 import { compareBytes } from '../../../base/bytes/bytes.js';
-import { cellCount, cellStart, childEntries, isLeaf, LONG_KEY, type Page, PREFIX_BYTES } from './page.js';
+import { cellCount, cellStart, childEntries, isLeaf, LONG_KEY, type Page, PREFIX_BYTES } from '../../rows/page.js';
 import type { TreeRows } from './tree-rows.js';
 
 /**

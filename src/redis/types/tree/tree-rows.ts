@@ -8,7 +8,7 @@ import { copyBytes } from '../../../base/bytes/bytes.js';
 import { pooledBytes } from '../../../base/bytes/pooled-bytes.js';
 import { KIB, MIB } from '../../../base/limits.js';
 import type { Collection } from '../../keyspace/collection.js';
-import { requireIntact } from '../../keyspace/intact.js';
+import { requireIntact } from '../../rows/intact.js';
 import {
   cellStart,
   childRow,
@@ -25,7 +25,7 @@ import {
   storedPage,
   VALUE_BYTES_MAX,
   writeNumber,
-} from './page.js';
+} from '../../rows/page.js';
 
 const TAG = 0x54; // on disk, frozen
 /** Where the parts of a long key begin. They grow, so a comparison with a short key reads little of a huge one. */

@@ -12,7 +12,6 @@
  */
 
 import { assert } from '../../../base/assert.js';
-import { buildPages, Insertion } from './insertion.js';
 import {
   cellCount,
   childRow,
@@ -25,7 +24,8 @@ import {
   PREFIX_BYTES,
   storedPage,
   valueAt,
-} from './page.js';
+} from '../../rows/page.js';
+import { buildPages, Insertion } from './insertion.js';
 import { lowestRoot, withoutKey, withoutRanks } from './removal.js';
 import { childIndex, compareInPage, keyIndex, visitCells, visitRanks } from './search.js';
 import { rowsOfKey, type TreeEntry, type TreeRows } from './tree-rows.js';

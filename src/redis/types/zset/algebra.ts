@@ -4,9 +4,9 @@
  */
 
 import { watchName } from '../../backend.js';
+import { portionsOf } from '../../keyspace/portions.js';
 import { RedisError } from '../../protocol/reply.js';
 import { ELEMENT_STEPS, spend } from '../../time-slice.js';
-import { portionsOf } from '../portions.js';
 import { NameSet, refOf } from '../table/member-ref.js';
 import type { MemberTable } from '../table/member-table.js';
 import { slotRange } from '../table/members.js';

@@ -5,7 +5,7 @@
 
 import { copyBytes } from '../../../base/bytes/bytes.js';
 import { pooledBytes } from '../../../base/bytes/pooled-bytes.js';
-import { NO_BYTES, partOf } from '../tree/page.js';
+import { NO_BYTES, partOf } from '../../rows/page.js';
 import type { TreeEntry } from '../tree/tree-rows.js';
 
 export const SCORE_BYTES = 8; // on disk, frozen

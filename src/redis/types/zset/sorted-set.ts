@@ -14,15 +14,15 @@ import { putVarint, varintLength } from '../../../base/bytes/codec.js';
 import { pooledPart } from '../../../base/bytes/pooled-bytes.js';
 import { MIB } from '../../../base/limits.js';
 import type { Collection } from '../../keyspace/collection.js';
-import { bodyStart, encodeHead } from '../../keyspace/head.js';
-import { requireIntact } from '../../keyspace/intact.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
+import { bodyStart, encodeHead } from '../../rows/head.js';
+import { requireIntact } from '../../rows/intact.js';
+import { cellCount, cellStart, type Page } from '../../rows/page.js';
 import { ELEMENT_STEPS, spend } from '../../time-slice.js';
 import type { CollectionKind } from '../collection-kind.js';
 import { MemberRows, ROWS_PER_MEMBER } from '../table/member-rows.js';
 import { slotRange } from '../table/members.js';
 import { varintAt, varintEnd } from '../table/varint-at.js';
-import { cellCount, cellStart, type Page } from '../tree/page.js';
 import { type TreeEntry, TreeRows } from '../tree/tree-rows.js';
 import { Tree } from '../tree/tree.js';
 import {

@@ -20,7 +20,7 @@ import { hasCode, NokvError } from '../../../base/errors.js';
 import { MIB } from '../../../base/limits.js';
 import { unlessAborted } from '../../../base/time/aborted.js';
 import { wallMsOf } from '../../../base/time/timestamp.js';
-import { markerId } from '../../../cluster/raftstore/changefeed/log-marker.js';
+import { markerId } from '../../../cluster/raftstore/log-backup/log-marker.js';
 import type { ChangedRow } from '../../../cluster/rpc/messages/changes.js';
 import { newIdentity } from '../../../engine/files/unique-identity.js';
 import type { AdminSession } from '../../../library/client/admin/admin-session.js';

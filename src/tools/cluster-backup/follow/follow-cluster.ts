@@ -7,7 +7,7 @@ import { type FollowerOptions, type LogFollower, startFollower } from '../../../
 import type { Env } from '../../../base/env.js';
 import { NokvError } from '../../../base/errors.js';
 import type { ObjectStore } from '../../../base/object-store.js';
-import { ANY_READER } from '../../../cluster/raftstore/changefeed/log-marker.js';
+import { ANY_READER } from '../../../cluster/raftstore/log-backup/log-marker.js';
 import {
   ClientRecord,
   CLUSTER_VERSION_OF_PROTOCOL_4,

@@ -23,7 +23,7 @@ import { GONE_BACK } from '../../../backup/log/change-source.js';
 import type { Env } from '../../../base/env.js';
 import { hasCode, NokvError } from '../../../base/errors.js';
 import { containsKey } from '../../../base/key-range.js';
-import { markerCounter, markerKey, markerPut } from '../../../cluster/raftstore/changefeed/log-marker.js';
+import { markerCounter, markerKey, markerPut } from '../../../cluster/raftstore/log-backup/log-marker.js';
 import type { FoundValue } from '../../../cluster/rpc/messages/kv.js';
 import { FAMILY_REPLICATED_SYSTEM } from '../../../engine/key.js';
 import { resultOf } from '../../../library/client/cluster-calls.js';

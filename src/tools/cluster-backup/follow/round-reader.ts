@@ -11,7 +11,7 @@ import { MIB } from '../../../base/limits.js';
 import { lowerBound } from '../../../base/lower-bound.js';
 import { CATALOG_KEY } from '../../../base/rows/catalog-key.js';
 import { FAMILY_SYSTEM } from '../../../base/rows/family-bytes.js';
-import { type Nonce, NONCE_KEY, nonceOf } from '../../../cluster/raftstore/changefeed/log-marker.js';
+import { type Nonce, NONCE_KEY, nonceOf } from '../../../cluster/raftstore/log-backup/log-marker.js';
 import type { ChangedRow } from '../../../cluster/rpc/messages/changes.js';
 import { HISTORY_PARTS_MAX, type HistoryPage, type HistoryPart } from '../../../cluster/rpc/messages/follow.js';
 import { DATA_FAMILIES, FAMILY_REPLICATED_SYSTEM } from '../../../engine/key.js';

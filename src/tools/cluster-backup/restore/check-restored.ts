@@ -24,7 +24,7 @@ import { type ClusterCalls, resultOf } from '../../../library/client/cluster-cal
 import { collectionPrefix } from '../../../library/encoding/collection-prefix.js';
 import { ROWS_NAME } from '../../../library/indexes/format/layout.js';
 import { classifyKey } from '../../../library/indexes/tools/tools.js';
-import { isGatewayRow } from '../../../redis/keyspace/row-keys.js';
+import { isGatewayRow } from '../../../redis/rows/row-keys.js';
 import { ClusterSink } from './cluster-sink.js';
 
 /** The limits of one read. */

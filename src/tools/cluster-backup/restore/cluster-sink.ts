@@ -6,7 +6,7 @@ import type { Env } from '../../../base/env.js';
 import type { RowRange } from '../../../base/key-range.js';
 import { MIB } from '../../../base/limits.js';
 import { rowName } from '../../../base/rows/row-name.js';
-import { familyNameOf, NO_ROWS as NO_KEYS } from '../../../cluster/raftstore/read/region-reader.js';
+import { familyNameOf, NO_ROWS as NO_KEYS } from '../../../cluster/raftstore/mvcc/region-reader.js';
 import type { RowOperation } from '../../../cluster/rpc/messages/kv.js';
 import type { BackupTotals } from '../../../engine/digest/backup-digest.js';
 import { digestText, NO_ROWS, sumOf } from '../../../engine/digest/row-digest.js';

@@ -4,7 +4,7 @@
  */
 
 import { reachCluster } from '../../../library/client/reach-cluster.js';
-import { DATABASES } from '../../../redis/keyspace/row-keys.js';
+import { DATABASES } from '../../../redis/rows/row-keys.js';
 import type { RespReply, RedisConnection } from '../../redis-import/redis-connection.js';
 import { Counter } from '../check/counter.js';
 import type { Outcome } from '../counts.js';

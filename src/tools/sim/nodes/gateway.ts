@@ -8,11 +8,11 @@ import { ClusterBackend } from '../../../redis/backend/cluster/cluster-backend.j
 import { GatewayLink } from '../../../redis/backend/relay/gateway-link.js';
 import { CommandWorker } from '../../../redis/backend/worker/command-worker.js';
 import type { Workers } from '../../../redis/backend/worker/worker-call.js';
+import type { ServerFacts } from '../../../redis/client.js';
 import { DATA_COMMANDS } from '../../../redis/commands/data-commands.js';
-import { GatewayConfig, type GatewayConfigInput } from '../../../redis/config.js';
+import { GatewayConfig, type GatewayConfigInput } from '../../../redis/config/config.js';
 import { Gateway } from '../../../redis/gateway.js';
 import { RedisError } from '../../../redis/protocol/reply.js';
-import type { ServerFacts } from '../../../redis/session/client.js';
 import { type Call, RedisConnection, type RedisServer, type RespReply } from '../../redis-import/redis-connection.js';
 import type { Outcome } from '../counts.js';
 import { Violation } from '../violation.js';

@@ -1,7 +1,7 @@
 /** The leader refuses a membership change that would make its region less safe, whether PD or a user requests it. */
 
 import { describe, expect, it } from 'vitest';
-import type { OpenedStore } from '../../../../src/cluster/raftstore/lifecycle/open-store.js';
+import type { OpenedStore } from '../../../../src/cluster/raftstore/open-store.js';
 import type { Peer } from '../../../../src/cluster/raftstore/peer.js';
 import type { ChangePeerCall } from '../../../../src/cluster/rpc/messages/admin.js';
 import type { Failure } from '../../../../src/cluster/rpc/messages/calls.js';

@@ -1,7 +1,7 @@
 /** Replicas leave and join a region while it keeps serving. */
 
 import { describe, expect, it } from 'vitest';
-import type { OpenedStore } from '../../../../src/cluster/raftstore/lifecycle/open-store.js';
+import type { OpenedStore } from '../../../../src/cluster/raftstore/open-store.js';
 import type { RegionMeta } from '../../../../src/cluster/raftstore/region/metadata.js';
 import type { ChangePeerCall } from '../../../../src/cluster/rpc/messages/admin.js';
 import type { Call, RpcResponse } from '../../../../src/cluster/rpc/messages/calls.js';

@@ -1,9 +1,9 @@
 /** Drives a merge step by step, as an admin client does. merge-rules.ts tests the rules that keep a merge safe. */
 
 import { describe, expect, it } from 'vitest';
-import type { OpenedStore } from '../../../../src/cluster/raftstore/lifecycle/open-store.js';
+import { problemOf } from '../../../../src/cluster/raftstore/inspect/store-status.js';
+import type { OpenedStore } from '../../../../src/cluster/raftstore/open-store.js';
 import { decodeStoreRow, regionKey, STORE_KEY } from '../../../../src/cluster/raftstore/region/store-rows.js';
-import { problemOf } from '../../../../src/cluster/raftstore/status/store-status.js';
 import type { Call, RequestId, RpcResponse } from '../../../../src/cluster/rpc/messages/calls.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM } from '../../../../src/engine/key.js';
 import { repetitions } from '../../../support/depth.js';

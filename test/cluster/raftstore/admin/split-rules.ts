@@ -5,7 +5,7 @@
  */
 
 import { Joiner } from '../../../../src/cluster/raftstore/lifecycle/join.js';
-import type { OpenedStore } from '../../../../src/cluster/raftstore/lifecycle/open-store.js';
+import type { OpenedStore } from '../../../../src/cluster/raftstore/open-store.js';
 import { Regions } from '../../../../src/cluster/raftstore/regions.js';
 import type { PeerMessage } from '../../../../src/cluster/rpc/messages/peer.js';
 import { patch, type Undo, wrapMethod } from '../../../support/patch.js';

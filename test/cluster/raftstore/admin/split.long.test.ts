@@ -1,7 +1,7 @@
 /** Drives a split step by step, as an admin client does. */
 
 import { describe, expect, it } from 'vitest';
-import type { OpenedStore } from '../../../../src/cluster/raftstore/lifecycle/open-store.js';
+import type { OpenedStore } from '../../../../src/cluster/raftstore/open-store.js';
 import type { Peer } from '../../../../src/cluster/raftstore/peer.js';
 import { regionKey } from '../../../../src/cluster/raftstore/region/store-rows.js';
 import type { Call, RpcResponse } from '../../../../src/cluster/rpc/messages/calls.js';

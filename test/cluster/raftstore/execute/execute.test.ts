@@ -2,7 +2,7 @@
 
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { type Evaluator, RESERVED } from '../../../../src/cluster/raftstore/execute/evaluator.js';
-import type { OpenedStore } from '../../../../src/cluster/raftstore/lifecycle/open-store.js';
+import type { OpenedStore } from '../../../../src/cluster/raftstore/open-store.js';
 import { StoredOutputs } from '../../../../src/cluster/raftstore/write/request-ids.js';
 import type { Call, RequestId, RpcResponse } from '../../../../src/cluster/rpc/messages/calls.js';
 import { FAMILY_DEFAULT } from '../../../../src/engine/key.js';

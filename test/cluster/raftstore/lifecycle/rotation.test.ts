@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { DISK_SILENT } from '../../../../src/cluster/raftstore/fitness/write-stall.js';
-import type { OpenedStore } from '../../../../src/cluster/raftstore/lifecycle/open-store.js';
+import type { OpenedStore } from '../../../../src/cluster/raftstore/open-store.js';
 import type { MemFs } from '../../../../src/tools/sim/env/mem-fs.js';
 import { IDS, putCall, startGroup, type StoreGroup } from '../store-group.js';
 

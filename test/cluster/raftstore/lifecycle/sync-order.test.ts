@@ -4,8 +4,8 @@
  */
 
 import { describe, expect, it, vi } from 'vitest';
+import { LogBudget } from '../../../../src/cluster/raftstore/fitness/log-budget.js';
 import { Destroyer, type DestroyerHost } from '../../../../src/cluster/raftstore/lifecycle/destroy.js';
-import { LogBudget } from '../../../../src/cluster/raftstore/lifecycle/log-budget.js';
 import { LogSyncer } from '../../../../src/cluster/raftstore/lifecycle/log-syncer.js';
 import { LogTruncator } from '../../../../src/cluster/raftstore/lifecycle/log-truncation.js';
 import type { Peer } from '../../../../src/cluster/raftstore/peer.js';

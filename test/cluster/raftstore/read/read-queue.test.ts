@@ -3,11 +3,11 @@
 import { describe, expect, it, vi } from 'vitest';
 import { lastTimestampOf, timestampOf, wallMsOf } from '../../../../src/base/time/timestamp.js';
 import { ReadQueue, type ReadQueueHost } from '../../../../src/cluster/raftstore/read/read-queue.js';
-import { ReadRules } from '../../../../src/cluster/raftstore/read/read-rules.js';
 import type { Reply } from '../../../../src/cluster/raftstore/responses.js';
 import type { StoreTimestamps } from '../../../../src/cluster/raftstore/time/store-timestamps.js';
 import { commit } from '../../../../src/cluster/raftstore/txn/commit.js';
 import { heartbeat } from '../../../../src/cluster/raftstore/txn/heartbeat.js';
+import { ReadRules } from '../../../../src/cluster/raftstore/txn/read-rules.js';
 import type { Call } from '../../../../src/cluster/rpc/messages/calls.js';
 import type { GetCall, ReadSnapshot, ScanCall, Unchanged } from '../../../../src/cluster/rpc/messages/kv.js';
 import { FAMILY_DEFAULT } from '../../../../src/engine/key.js';

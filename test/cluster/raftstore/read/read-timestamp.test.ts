@@ -1,7 +1,7 @@
 /** A read returns the timestamp of its snapshot, also if the engine is ahead of the region's applied state. */
 
 import { expect, it } from 'vitest';
-import { RegionReader, TIME_UNKNOWN } from '../../../../src/cluster/raftstore/read/region-reader.js';
+import { RegionReader, TIME_UNKNOWN } from '../../../../src/cluster/raftstore/mvcc/region-reader.js';
 import { openDb } from '../../../../src/engine/db.js';
 import { KIND_DELETE, KIND_PUT } from '../../../../src/engine/entry.js';
 import { writeMode } from '../../../../src/engine/files/mode-file.js';

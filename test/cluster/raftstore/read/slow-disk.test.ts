@@ -1,7 +1,7 @@
 /** Reads of a store whose disk is slow. */
 
 import { describe, expect, it } from 'vitest';
-import type { OpenedStore } from '../../../../src/cluster/raftstore/lifecycle/open-store.js';
+import type { OpenedStore } from '../../../../src/cluster/raftstore/open-store.js';
 import type { Call, RpcResponse } from '../../../../src/cluster/rpc/messages/calls.js';
 import { FAMILY_DEFAULT } from '../../../../src/engine/key.js';
 import type { MemFs } from '../../../../src/tools/sim/env/mem-fs.js';

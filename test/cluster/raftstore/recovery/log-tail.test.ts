@@ -1,7 +1,7 @@
 /** What a recovery takes from the entries that a replica has not applied. */
 
 import { expect, it } from 'vitest';
-import { bootstrappedRegion } from '../../../../src/cluster/raftstore/lifecycle/initial-metadata.js';
+import { bootstrappedRegion } from '../../../../src/cluster/raftstore/cluster/initial-metadata.js';
 import { LogTail } from '../../../../src/cluster/raftstore/recovery/log-tail.js';
 import { encodeRegionEntry, type RegionEntry } from '../../../../src/cluster/raftstore/region/entry.js';
 import type { RegionMeta } from '../../../../src/cluster/raftstore/region/metadata.js';

@@ -2,7 +2,7 @@
 
 import { expect } from 'vitest';
 import { CorruptionError } from '../../../../src/base/errors.js';
-import type { OpenedStore } from '../../../../src/cluster/raftstore/lifecycle/open-store.js';
+import type { OpenedStore } from '../../../../src/cluster/raftstore/open-store.js';
 import { encodeKey, FAMILY_DEFAULT } from '../../../../src/engine/key.js';
 import type { OpenOptions } from '../../../../src/engine/options.js';
 import type { TableReader } from '../../../../src/engine/sst/table-reader.js';

@@ -3,7 +3,7 @@
 import { expect, it, onTestFinished } from 'vitest';
 import type { KnownRoute } from '../../../../src/cluster/pd/routes.js';
 import { nextSafePoints } from '../../../../src/cluster/pd/safe-points.js';
-import { emptyRegion } from '../../../../src/cluster/raftstore/lifecycle/initial-metadata.js';
+import { emptyRegion } from '../../../../src/cluster/raftstore/cluster/initial-metadata.js';
 import { FAMILY_DEFAULT, locksOf } from '../../../../src/engine/key.js';
 import { Salvager } from '../../../../src/engine/region/salvager.js';
 import { wrapMethod } from '../../../support/patch.js';

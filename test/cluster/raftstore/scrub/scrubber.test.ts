@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { SILENT_LOG } from '../../../../src/base/env.js';
 import type { CorruptionError } from '../../../../src/base/errors.js';
-import type { OpenedStore } from '../../../../src/cluster/raftstore/lifecycle/open-store.js';
+import type { OpenedStore } from '../../../../src/cluster/raftstore/open-store.js';
 import { Scrubber } from '../../../../src/cluster/raftstore/scrub/scrubber.js';
 import type { MemFs } from '../../../../src/tools/sim/env/mem-fs.js';
 import { filesBelow } from '../../../engine/db-fixture.js';

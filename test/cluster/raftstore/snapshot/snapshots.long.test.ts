@@ -2,7 +2,7 @@
 
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { IoError } from '../../../../src/base/errors.js';
-import { problemOf } from '../../../../src/cluster/raftstore/status/store-status.js';
+import { problemOf } from '../../../../src/cluster/raftstore/inspect/store-status.js';
 import { FAMILY_DEFAULT } from '../../../../src/engine/key.js';
 import type { ClusterDb } from '../../../../src/engine/region/cluster-db.js';
 import { IS_FULL } from '../../../support/depth.js';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { emptyRegion } from '../../../../src/cluster/raftstore/lifecycle/initial-metadata.js';
-import { type OpenedStore } from '../../../../src/cluster/raftstore/lifecycle/open-store.js';
+import { emptyRegion } from '../../../../src/cluster/raftstore/cluster/initial-metadata.js';
+import { type OpenedStore } from '../../../../src/cluster/raftstore/open-store.js';
 import { StoreSizes } from '../../../../src/cluster/raftstore/status/store-sizes.js';
 import { createSimEnv } from '../../../../src/tools/sim/env/sim-env.js';
 import { startGroup } from '../store-group.js';

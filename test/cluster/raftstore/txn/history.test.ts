@@ -1,7 +1,7 @@
 /** Tests which old versions the regions of a cluster with PD keep, and for how long. */
 
 import { describe, expect, it } from 'vitest';
-import type { OpenedStore } from '../../../../src/cluster/raftstore/lifecycle/open-store.js';
+import type { OpenedStore } from '../../../../src/cluster/raftstore/open-store.js';
 import { FAMILY_DEFAULT, commitRecordsOf } from '../../../../src/engine/key.js';
 import { utf8 } from '../../../support/utf8.js';
 import { TwoRegions } from '../two-regions.js';

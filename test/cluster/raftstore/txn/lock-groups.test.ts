@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { LockGroups, mayOverlap } from '../../../../src/cluster/raftstore/txn/lock-table.js';
+import { LockGroups, mayOverlap } from '../../../../src/cluster/raftstore/mvcc/lock-table.js';
 
 const keyOf = (i: number): Buffer => Buffer.from(String(i).padStart(5, '0'));
 

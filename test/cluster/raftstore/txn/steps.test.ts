@@ -2,13 +2,13 @@
 
 import { describe, expect, it } from 'vitest';
 import { timestampOf } from '../../../../src/base/time/timestamp.js';
+import type { Write } from '../../../../src/cluster/raftstore/mvcc/write-evaluator.js';
 import { checkTxnStatus } from '../../../../src/cluster/raftstore/txn/check-txn-status.js';
 import { commit } from '../../../../src/cluster/raftstore/txn/commit.js';
 import { heartbeat } from '../../../../src/cluster/raftstore/txn/heartbeat.js';
 import { LOCK_TTL_MS, prewrite } from '../../../../src/cluster/raftstore/txn/prewrite.js';
 import { readCommitRecord, type TxnContext } from '../../../../src/cluster/raftstore/txn/resolve-lock.js';
 import { rollback } from '../../../../src/cluster/raftstore/txn/rollback.js';
-import type { Write } from '../../../../src/cluster/raftstore/write/write-evaluator.js';
 import type { PrewriteCall } from '../../../../src/cluster/rpc/messages/txn.js';
 import { commitRecordsOf, FAMILY_DEFAULT, locksOf } from '../../../../src/engine/key.js';
 import { text, utf8 } from '../../../support/utf8.js';

@@ -4,13 +4,13 @@
  */
 
 import { timestampOf } from '../../../../src/base/time/timestamp.js';
-import { ReadRules } from '../../../../src/cluster/raftstore/read/read-rules.js';
-import { RegionReader } from '../../../../src/cluster/raftstore/read/region-reader.js';
+import { RegionReader } from '../../../../src/cluster/raftstore/mvcc/region-reader.js';
+import { TimestampAssigner } from '../../../../src/cluster/raftstore/mvcc/timestamp-assignment.js';
+import { WriteEvaluator } from '../../../../src/cluster/raftstore/mvcc/write-evaluator.js';
 import { Regions } from '../../../../src/cluster/raftstore/regions.js';
 import { StoreTimestamps } from '../../../../src/cluster/raftstore/time/store-timestamps.js';
+import { ReadRules } from '../../../../src/cluster/raftstore/txn/read-rules.js';
 import { RegionWriteQueue } from '../../../../src/cluster/raftstore/write/region-write-queue.js';
-import { TimestampAssigner } from '../../../../src/cluster/raftstore/write/timestamp-assignment.js';
-import { WriteEvaluator } from '../../../../src/cluster/raftstore/write/write-evaluator.js';
 import { FAMILY_DEFAULT, commitRecordsOf } from '../../../../src/engine/key.js';
 import { EntryReader } from '../../../../src/engine/read/entry-reader.js';
 import { patch, type Undo, wrapMethod } from '../../../support/patch.js';

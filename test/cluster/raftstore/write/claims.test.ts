@@ -1,7 +1,7 @@
 /** The claims by which plain writes keep new locks off their rows (docs/internals/waiting.md). */
 
 import { expect, it } from 'vitest';
-import { type Needs, Reservations } from '../../../../src/cluster/raftstore/write/reservations.js';
+import { type Needs, Reservations } from '../../../../src/cluster/raftstore/execute/reservations.js';
 
 const needs = (holder: number, names: Iterable<string>): Needs => ({
   holder,

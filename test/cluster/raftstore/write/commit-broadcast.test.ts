@@ -1,7 +1,7 @@
 /** When followers learn that an entry is committed. */
 
 import { expect, it, onTestFinished } from 'vitest';
-import type { OpenedStore } from '../../../../src/cluster/raftstore/lifecycle/open-store.js';
+import type { OpenedStore } from '../../../../src/cluster/raftstore/open-store.js';
 import type { Peer } from '../../../../src/cluster/raftstore/peer.js';
 import { MSG_APP } from '../../../../src/raft/core/index.js';
 import { type GroupOptions, putCall, startGroup } from '../store-group.js';

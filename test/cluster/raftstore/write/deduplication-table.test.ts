@@ -2,10 +2,10 @@
 
 import { describe, expect, it } from 'vitest';
 import { KIB, MIB } from '../../../../src/base/limits.js';
+import { Proposals, type Waiter } from '../../../../src/cluster/raftstore/mvcc/proposals.js';
 import { encodeRegionEntry } from '../../../../src/cluster/raftstore/region/entry.js';
 import type { RegionMeta } from '../../../../src/cluster/raftstore/region/metadata.js';
 import { DeduplicationTable, loadDeduplicationTable } from '../../../../src/cluster/raftstore/write/deduplication.js';
-import { Proposals, type Waiter } from '../../../../src/cluster/raftstore/write/proposals.js';
 import { RequestIds, StoredOutputs } from '../../../../src/cluster/raftstore/write/request-ids.js';
 import { Entry, ENTRY_NORMAL } from '../../../../src/raft/core/index.js';
 import { RaftLogStore } from '../../../../src/raft/log/raft-log-store.js';

@@ -1,7 +1,7 @@
 /** The largest write that a client may send, including its read set, is accepted and fits in a message. */
 
 import { describe, expect, it } from 'vitest';
-import { checkWrite } from '../../../../src/cluster/raftstore/write/write-evaluator.js';
+import { checkWrite } from '../../../../src/cluster/raftstore/mvcc/write-evaluator.js';
 import { FRAME_BYTES_MAX_CALL } from '../../../../src/cluster/rpc/format.js';
 import {
   type RowOperation,

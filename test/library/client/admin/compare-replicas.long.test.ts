@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { NokvError } from '../../../../src/base/errors.js';
 import type { RowRange } from '../../../../src/base/key-range.js';
-import type { OpenedStore } from '../../../../src/cluster/raftstore/lifecycle/open-store.js';
+import type { OpenedStore } from '../../../../src/cluster/raftstore/open-store.js';
 import { sumOfFamilies } from '../../../../src/engine/digest/family-totals.js';
 import { digestText } from '../../../../src/engine/digest/row-digest.js';
 import { KIND_DELETE, KIND_PUT } from '../../../../src/engine/entry.js';

@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import { containsKey } from '../../../../src/base/key-range.js';
 import { Prng } from '../../../../src/base/prng.js';
-import { checkWrite } from '../../../../src/cluster/raftstore/write/write-evaluator.js';
+import { checkWrite } from '../../../../src/cluster/raftstore/mvcc/write-evaluator.js';
 import { type Unchanged, UNCHANGED_MAX } from '../../../../src/cluster/rpc/messages/kv.js';
 import { FAMILY_DEFAULT, FAMILY_LOCK } from '../../../../src/engine/key.js';
 import { ReadSet } from '../../../../src/library/client/txn/read-set.js';

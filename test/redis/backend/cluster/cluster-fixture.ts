@@ -10,7 +10,7 @@ import { createNodeEnv } from '../../../../src/env/node-env.js';
 import { type ReachedCluster, reachCluster } from '../../../../src/library/client/reach-cluster.js';
 import { ALL_KEYS } from '../../../../src/redis/backend.js';
 import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
-import { DATABASES } from '../../../../src/redis/keyspace/row-keys.js';
+import { DATABASES } from '../../../../src/redis/rows/row-keys.js';
 import { type PdMember, startPdMember } from '../../../../src/server/pd/member.js';
 import { type ClusterNode, evaluatorsOf, startNode } from '../../../../src/server/store/node.js';
 import { SeedHooks } from '../../../../src/tools/sim/hooks.js';

@@ -13,10 +13,10 @@ import { MISSING, SnapshotReads, Wants } from '../../../../src/redis/backend/clu
 import { type DataCommand, runData } from '../../../../src/redis/command.js';
 import { DATA_COMMANDS } from '../../../../src/redis/commands/data-commands.js';
 import { Keyspace } from '../../../../src/redis/keyspace/keyspace.js';
+import { portionsOf } from '../../../../src/redis/keyspace/portions.js';
 import { TOO_MANY_ROWS } from '../../../../src/redis/keyspace/write-limit.js';
 import { OVERSIZED } from '../../../../src/redis/oversized.js';
 import { ScanCursors } from '../../../../src/redis/scan-cursors.js';
-import { portionsOf } from '../../../../src/redis/types/portions.js';
 
 const SIZE = 5000;
 const ROWS_MAX = 2000;

@@ -7,7 +7,7 @@ import { createNodeEnv } from '../../../../src/env/node-env.js';
 import { Commit } from '../../../../src/library/client/write/two-phase-commit.js';
 import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
 import { reportMemory } from '../../../../src/redis/backend/worker/worker-slots.js';
-import type { GatewayConfigInput } from '../../../../src/redis/config.js';
+import type { GatewayConfigInput } from '../../../../src/redis/config/config.js';
 import type { KeyListener } from '../../../../src/redis/relay.js';
 import { inlineWorkers } from '../../../../src/tools/sim/nodes/gateway.js';
 import { patch } from '../../../support/patch.js';

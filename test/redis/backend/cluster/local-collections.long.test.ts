@@ -20,8 +20,8 @@ import type { Backend, View } from '../../../../src/redis/backend.js';
 import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
 import { HintWriter } from '../../../../src/redis/backend/cluster/hint-writer.js';
 import { openEmbeddedBackend } from '../../../../src/redis/backend/embedded/embedded-backend.js';
+import { Reaper } from '../../../../src/redis/expiry/reaper.js';
 import { dueKey, idOfRow } from '../../../../src/redis/keyspace/ownership.js';
-import { Reaper } from '../../../../src/redis/keyspace/reaper.js';
 import {
   type BoundedSpan,
   DUE_ROWS,
@@ -29,7 +29,7 @@ import {
   LOCAL_ELEMENT_ROWS,
   LOCAL_OWNER_ROWS,
   OWNER_ROWS,
-} from '../../../../src/redis/keyspace/row-keys.js';
+} from '../../../../src/redis/rows/row-keys.js';
 import { restoreIntoCluster } from '../../../../src/tools/cluster-backup/restore/restore-cluster.js';
 import { ClusterRowSnapshot } from '../../../../src/tools/export/cluster-snapshot.js';
 import { withCollections } from '../../../../src/tools/export/export-collections.js';

@@ -7,8 +7,8 @@ import type { ClusterCalls } from '../../../../src/library/client/cluster-calls.
 import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
 import { ClusterReader } from '../../../../src/redis/backend/cluster/cluster-reader.js';
 import { LARGE_WRITE_ROWS } from '../../../../src/redis/backend/cluster/command-limits.js';
-import { FieldExpirer } from '../../../../src/redis/field-expirer.js';
-import { Reaper } from '../../../../src/redis/keyspace/reaper.js';
+import { FieldExpirer } from '../../../../src/redis/expiry/field-expirer.js';
+import { Reaper } from '../../../../src/redis/expiry/reaper.js';
 import { GROUP_READS_MAX, GROUP_READS_MIN } from '../../../../src/redis/session/read-groups.js';
 import { inlineWorkers } from '../../../../src/tools/sim/nodes/gateway.js';
 import { Peers } from '../../push/peers.js';

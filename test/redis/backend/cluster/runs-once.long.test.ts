@@ -6,7 +6,7 @@ import { ConflictError, NokvError, TimeoutError } from '../../../../src/base/err
 import type { Result } from '../../../../src/cluster/rpc/messages/calls.js';
 import { CLEAR_REFUSED, type WriteCall } from '../../../../src/cluster/rpc/messages/kv.js';
 import { createNodeEnv } from '../../../../src/env/node-env.js';
-import { rowKeyOf } from '../../../../src/redis/keyspace/row-keys.js';
+import { rowKeyOf } from '../../../../src/redis/rows/row-keys.js';
 import { embedded, type Peer, Peers } from '../../push/peers.js';
 import { OneNodeCluster } from './cluster-fixture.js';
 

@@ -9,7 +9,7 @@ import { reachCluster } from '../../../../src/library/client/reach-cluster.js';
 import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
 import { RedisEvaluator } from '../../../../src/redis/backend/leader/redis-evaluator.js';
 import { DATA_COMMANDS } from '../../../../src/redis/commands/data-commands.js';
-import { GatewayConfig } from '../../../../src/redis/config.js';
+import { GatewayConfig } from '../../../../src/redis/config/config.js';
 import { Gateway } from '../../../../src/redis/gateway.js';
 import { intercept, isCommitOf } from '../../../library/client/support/intercept.js';
 import { wrapMethod } from '../../../support/patch.js';

@@ -3,7 +3,7 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { DeadRanges } from '../../../../src/engine/read-state/dead-ranges.js';
 import { DATA_COMMANDS } from '../../../../src/redis/commands/data-commands.js';
-import { GatewayConfig } from '../../../../src/redis/config.js';
+import { GatewayConfig } from '../../../../src/redis/config/config.js';
 import { Gateway } from '../../../../src/redis/gateway.js';
 import { FACTS } from '../../gateway-fixture.js';
 import { MemNet, type MemClient } from '../../mem-net.js';

@@ -3,9 +3,9 @@
 import { describe, expect, it, vi } from 'vitest';
 import { ALL_KEYS, type KeyspaceView } from '../../../../src/redis/backend.js';
 import { Keyspace } from '../../../../src/redis/keyspace/keyspace.js';
-import { PAGE_SLOTS, PageCache } from '../../../../src/redis/keyspace/page-cache.js';
+import { PAGE_SLOTS, PageCache } from '../../../../src/redis/rows/page-cache.js';
+import { PAGE_BYTES_MAX } from '../../../../src/redis/rows/page.js';
 import { RecordingView } from '../../../../src/redis/tracking/recording-view.js';
-import { PAGE_BYTES_MAX } from '../../../../src/redis/types/tree/page.js';
 import { runOn } from '../../types/metered-store.js';
 import { bytes, serve, serveAgain, type Served } from './backend-fixture.js';
 

@@ -2,9 +2,9 @@
 
 import { describe, expect, it, vi } from 'vitest';
 import { DATA_COMMANDS } from '../../../../src/redis/commands/data-commands.js';
-import { GatewayConfig } from '../../../../src/redis/config.js';
+import { GatewayConfig } from '../../../../src/redis/config/config.js';
 import { Gateway } from '../../../../src/redis/gateway.js';
-import { encodeHead } from '../../../../src/redis/keyspace/head.js';
+import { encodeHead } from '../../../../src/redis/rows/head.js';
 import { FACTS, request } from '../../gateway-fixture.js';
 import { MemNet } from '../../mem-net.js';
 import { killAndServe, serve, type Served } from './backend-fixture.js';

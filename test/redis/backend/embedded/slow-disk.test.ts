@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { SCRIPT_TOOLS } from '../../../../src/env/script-tools.js';
 import { DATA_COMMANDS } from '../../../../src/redis/commands/data-commands.js';
-import { GatewayConfig } from '../../../../src/redis/config.js';
+import { GatewayConfig } from '../../../../src/redis/config/config.js';
 import { Gateway } from '../../../../src/redis/gateway.js';
 import { HeldReads, nextTurn, slowDown } from '../../../engine/async/held-reads.js';
 import { FACTS, request } from '../../gateway-fixture.js';

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { Handover } from '../../../../src/cluster/raftstore/fitness/handover.js';
+import { Handover } from '../../../../src/cluster/raftstore/admin/handover.js';
 import { type LastingFault, runLastingFault } from '../../../../src/tools/sim/faults/lasting-faults.js';
 import { World } from '../../../../src/tools/sim/world/world.js';
 

@@ -4,10 +4,10 @@
  */
 
 import { TIMESTAMP_MIN } from '../../../../src/base/time/timestamp.js';
-import { RegionReader } from '../../../../src/cluster/raftstore/read/region-reader.js';
+import { Proposals } from '../../../../src/cluster/raftstore/mvcc/proposals.js';
+import { RegionReader } from '../../../../src/cluster/raftstore/mvcc/region-reader.js';
 import { Store } from '../../../../src/cluster/raftstore/store.js';
 import { DeduplicationTable } from '../../../../src/cluster/raftstore/write/deduplication.js';
-import { Proposals } from '../../../../src/cluster/raftstore/write/proposals.js';
 import { Core } from '../../../../src/engine/core/core.js';
 import { Db } from '../../../../src/engine/db.js';
 import { RaftLog as CoreLog } from '../../../../src/raft/core/log.js';

@@ -4,7 +4,7 @@
  */
 
 import { hasCode } from '../../../../base/errors.js';
-import { ROUND_MS_MAX } from '../../../../cluster/raftstore/write/rounds.js';
+import { ROUND_MS_MAX } from '../../../../cluster/raftstore/rounds.js';
 import { linksAcross } from '../../faults/actions.js';
 import { violationOf } from '../../violation.js';
 import type { Client } from '../progress/side.js';
