@@ -63,8 +63,8 @@ export default class Compact extends BaseCommand<typeof Compact> {
     'Values that are already compressed stay so. Pass the options of your program with --options, because they shape the new files.\n\n' +
     'The command joins a database that several processes share. With --rewrite, it needs the workdir alone.\n\n' +
     'With --cluster, the stores compact one at a time while they keep serving. Each also collects its value log and shortens its Raft ' +
-    'log. Old versions within the history window stay, and the command prints their size. It needs the role admin, skips stores of ' +
-    'earlier releases, and stops the work when it is interrupted. See docs/operations/disk-space.md.';
+    'log. Old versions within the history window stay, and the command prints their size. It needs the role admin, and ' +
+    'stops the work when it is interrupted. See docs/operations/disk-space.md.';
   static override examples = [
     '<%= config.bin %> compact --workdir ./data',
     '<%= config.bin %> compact --workdir ./data --rewrite',

@@ -9,7 +9,7 @@ export default class ClusterHistory extends InspectingCommand<typeof ClusterHist
   static override description =
     'The history window limits how far back --as-of, `nokv undo` and watch tokens reach. It is 10 minutes by default, and can be ' +
     'from 1 minute to 30 days. A longer window fills from now on. A shorter one discards the older history for good within a ' +
-    'few minutes. `nokv space` shows what the history costs on a store. A change needs cluster version 2. See docs/operations/undo.md.';
+    'few minutes. `nokv space` shows what the history costs on a store. See docs/operations/undo.md.';
   static override examples = [
     '<%= config.bin %> cluster history 24h --cluster 127.0.0.1:20170',
     '<%= config.bin %> cluster history --json',

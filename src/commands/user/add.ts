@@ -11,7 +11,7 @@ import { targetFlags } from '../../cli/flags/common-flags.js';
 export default class UserAdd extends CatalogCommand<typeof UserAdd> {
   static override summary = 'Add a user to a cluster or a workdir.';
   static override description =
-    'A cluster needs a secret and cluster version 2. A client certificate whose common name is the name of the user also logs in as ' +
+    'A cluster needs a secret. A client certificate whose common name is the name of the user also logs in as ' +
     'that user. The users of a workdir apply to its Redis gateway, which must be stopped for a change. See docs/operations/security.md.';
   static override examples = [
     '<%= config.bin %> user add orders --role orders-rw --cluster 127.0.0.1:20170 --secret-file nokv.secret',

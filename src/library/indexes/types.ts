@@ -60,10 +60,7 @@ export type AnyDefineOptions = Partial<DefineOptions<EncodingName, StandardSchem
 /** One of the paths in the list `F`. */
 export type OneOf<F> = F extends readonly (infer Path)[] ? Path : string;
 
-/**
- * The options of `DefinedCollection.index`. Release 0.7.0 cannot write a collection that uses `ignoreCase`, `each` or
- * `sparse`.
- */
+/** The options of `DefinedCollection.index`. */
 export interface IndexOptions<F = readonly string[], Named = OneOf<F>> extends StepOptions {
   /**
    * The paths of the indexed fields, such as `address.city`. The index sorts by them in this order, and then by the key

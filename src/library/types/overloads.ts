@@ -313,7 +313,7 @@ export interface RowMethods<K, V, Estimate, O extends RowTable, E extends RowTab
    * In an embedded database with at least 10,000 rows of similar size that were each written once, `rows` is within
    * 10 %. An overwritten row may count once for each table that has it, and deleted rows do not count. `bytes` is the
    * uncompressed size. For rows that were each written once it is within a quarter, unless the range is a very small
-   * part of a table, or release 0.9.0 or earlier wrote the table.
+   * part of a table, or an old release wrote the table without size samples.
    */
   estimate<KE extends Asked = undefined>(range: WithKeys<E['range'], As<K, KE>> & CallEncodings<KE, Asked>): Estimate;
   estimate(range?: O['range']): Estimate;
