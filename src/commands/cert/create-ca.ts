@@ -7,7 +7,7 @@ export default class CertCreateCa extends InspectingCommand<typeof CertCreateCa>
   static override summary = 'Create the certificate authority of a cluster.';
   static override description =
     'The command writes ca.pem and ca.key, and never overwrites them. Every node and client needs ca.pem. Keep ca.key off the nodes, ' +
-    'because it can sign a certificate for any node or user. See docs/operations/security.md.';
+    'because it can sign a certificate for any node or user. See docs/operations/certificates.md.';
   static override examples = [
     '<%= config.bin %> cert create-ca',
     '<%= config.bin %> cert create-ca --dir ./certs-2 --days 1825',

@@ -8,7 +8,7 @@ export default class CertCreateClient extends InspectingCommand<typeof CertCreat
   static override summary = 'Create the certificate of an application or an operator.';
   static override description =
     'The command writes client-USER.pem and client-USER.key. The common name of the certificate is the user name. A server cannot use ' +
-    'the certificate. See docs/operations/security.md.';
+    'the certificate. See docs/operations/certificates.md.';
   static override examples = [
     '<%= config.bin %> cert create-client root',
     '<%= config.bin %> cert create-client shop --days 90 --overwrite',

@@ -10,7 +10,7 @@ export default class CertCreateNode extends InspectingCommand<typeof CertCreateN
   static override description =
     'The command writes node-NAME.pem and node-NAME.key. The certificate is valid for the given hosts and for loopback, and all nodes ' +
     'of one machine can share it. To renew it, add --overwrite, copy both files to the machine, and send SIGHUP to its nodes. See ' +
-    'docs/operations/security.md.';
+    'docs/operations/certificates.md.';
   static override examples = [
     '<%= config.bin %> cert create-node 10.0.0.1',
     '<%= config.bin %> cert create-node db1.example.com 10.0.0.1 --name db1 --overwrite',

@@ -105,7 +105,7 @@ function explained<T>(problem: string, work: () => T): T {
 
 export function badFiles(problem: string): NokvError {
   return new NokvError('NOKV_INVALID', `Cannot use the TLS files: ${problem}`, {
-    hint: 'Fix the files, and send SIGHUP again; see docs/operations/security.md',
+    hint: 'Fix the files, and send SIGHUP again; see docs/operations/certificates.md',
   });
 }
 

@@ -73,12 +73,12 @@ const ALARM_RULES = {
   },
   'certificate-expiring': {
     meaning: 'has a TLS certificate that expires soon',
-    help: 'Replace its TLS files, and send it SIGHUP; see docs/operations/security.md',
+    help: 'Replace its TLS files, and send it SIGHUP; see docs/operations/certificates.md',
     severity: 'warning',
   },
   'certificate-expired': {
     meaning: 'has a TLS certificate that is expired or not valid yet, so new connections fail',
-    help: 'Check its clock. Replace its TLS files, and send it SIGHUP; see docs/operations/security.md',
+    help: 'Check its clock. Replace its TLS files, and send it SIGHUP; see docs/operations/certificates.md',
     severity: 'failure',
   },
   'tls-reload-failed': {

@@ -79,7 +79,7 @@ const tlsProblem =
   (at, { stats }) =>
     at('raft.store_id') === 0 && textAt(stats, `tls.${field}`);
 
-const RENEW = 'Replace the TLS files, and send SIGHUP to the process; see docs/operations/security.md.';
+const RENEW = 'Replace the TLS files, and send SIGHUP to the process; see docs/operations/certificates.md.';
 
 const tooOld = (ageMs: number): string | false => ageMs > READER_AGE_MS_MAX && `open for ${formatDuration(ageMs)}`;
 
