@@ -9,7 +9,6 @@ import type { Env, FsFile } from '../../base/env.js';
 import { CorruptionError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import type { ObjectStore } from '../../base/object-store.js';
-import { BlockCache } from '../../engine/cache/block-cache.js';
 import type { BackupFileJob, BackupFileResult } from '../../engine/copy/file-copy.js';
 import { MemoryFile } from '../../engine/files/memory-file.js';
 import type { VersionEdit } from '../../engine/manifest/version-edit.js';
@@ -96,7 +95,7 @@ export class ObjectDestination implements Destination {
   async metaOf(stored: StoredFile, transfer: Transfer): Promise<TableMeta> {
     const file = new MemoryFile(this.pathOf(storedName(stored)), new Uint8Array(stored.bytes));
     await this.#download(stored, transfer, file);
-    const reader = TableReader.openAlone({ open: () => file }, file.path, new BlockCache(0));
+    const reader = TableReader.openAlone({ open: () => file }, file.path);
     reader.close();
     return reader.meta;
   }

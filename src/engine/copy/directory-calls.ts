@@ -11,7 +11,6 @@ import { withBlockingSyncs } from '../../base/files/job-steps.js';
 import { isStrayName } from '../../base/files/stray-names.js';
 import { runBlocking } from '../../base/files/sync-steps.js';
 import { writeWhole } from '../../base/files/write-whole.js';
-import { BlockCache } from '../cache/block-cache.js';
 import { makeDirectorySteps, syncAncestorsSteps } from '../files/durable-directory.js';
 import { LOCK_NAME } from '../files/file-names.js';
 import { freeBytes } from '../files/free-bytes.js';
@@ -110,7 +109,7 @@ export class DirectoryCalls {
 
   /** @throws CorruptionError */
   tableMeta(path: string): TableMeta {
-    const reader = TableReader.openAlone(this.#fs, path, new BlockCache(0));
+    const reader = TableReader.openAlone(this.#fs, path);
     reader.close();
     return reader.meta;
   }

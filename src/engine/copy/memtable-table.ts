@@ -4,11 +4,15 @@
  */
 
 import { compareBytes } from '../../base/bytes/bytes.js';
+import { CHECKSUM_XXH64, checksum } from '../../base/bytes/checksum.js';
+import { CHECKSUM_CRC32 } from '../../base/bytes/crc32.js';
 import type { Fs } from '../../base/env.js';
 import type { JobSteps } from '../../base/files/job-steps.js';
 import { MIB } from '../../base/limits.js';
+import { hex32 } from '../../base/text/hex.js';
 import { entryKeyLength, entryKeyStart, entrySeq, entryValueLength, entryValueStart, entryVersion } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
+import { FIRST_RECORD_AT, type LoggedMemtable } from '../memtable/logged-memtable.js';
 import type { Memtable } from '../memtable/memtable.js';
 import { TableBuilder, type TableBuilderOptions } from '../sst/table-builder.js';
 import type { TableMeta } from '../sst/table-meta.js';
@@ -16,6 +20,8 @@ import type { TableMeta } from '../sst/table-meta.js';
 /** The work per step, in bytes. */
 const STEP_BYTES = MIB / 2;
 const ENTRY_COST = 64;
+/** Both checksums of a whole memtable would block the event loop for tens of milliseconds. */
+const CHECKSUM_STEP_BYTES = MIB;
 
 /**
  * Creates and syncs the table at `path`. Returns undefined, and leaves no file, if there is nothing to write. @throws
@@ -85,4 +91,22 @@ function addTombstones(memtable: Memtable, seqMax: number, builder: TableBuilder
     count++;
   }
   return count;
+}
+
+/**
+ * Derives the identity of the table from the memtable's contents, so that the backups of an idle database share the
+ * same table. It covers the records that the memtable has at the call. Later writes only append to it.
+ */
+export function* memtableIdentitySteps(
+  { data, cursor }: Pick<LoggedMemtable, 'data' | 'cursor'>,
+  seq: number,
+): JobSteps<string> {
+  let [crc, hash] = [seq >>> 0, seq >>> 0];
+  for (let at = FIRST_RECORD_AT; at < cursor; at += CHECKSUM_STEP_BYTES) {
+    if (at > FIRST_RECORD_AT) yield;
+    const length = Math.min(CHECKSUM_STEP_BYTES, cursor - at);
+    crc = checksum(CHECKSUM_CRC32, data, at, length, crc);
+    hash = checksum(CHECKSUM_XXH64, data, at, length, hash);
+  }
+  return hex32(crc) + hex32(hash);
 }

@@ -10,7 +10,8 @@ import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { directorySync, SyncRun, type SyncSteps, together } from '../../base/files/sync-steps.js';
 import { walName } from '../files/file-names.js';
-import { manifestInit, type Tree } from '../tree/tree.js';
+import { manifestInit } from '../manifest/manifest-log.js';
+import type { Tree } from '../tree/tree.js';
 import { WalWriter } from '../wal/writer.js';
 
 interface Prepared {

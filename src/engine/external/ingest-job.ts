@@ -15,7 +15,6 @@ import { ClosedError, IoError, NokvError } from '../../base/errors.js';
 import { copyInSteps } from '../../base/files/copy-file.js';
 import { isLinkRefused, syncOrRemoveLinkSteps } from '../../base/files/hard-links.js';
 import { runBlocking } from '../../base/files/sync-steps.js';
-import { BlockCache } from '../cache/block-cache.js';
 import { readBack } from '../files/new-files.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM } from '../key.js';
 import type { ExternalFacts } from '../sst/external-facts.js';
@@ -98,7 +97,7 @@ function checkSource(source: IngestSource, job: IngestJob, env: JobEnv): PlacedT
     });
   }
   if (stat.isDirectory) throw refused(path, 'it is a directory', 0);
-  const reader = TableReader.openAlone(env.fs, path, new BlockCache(0));
+  const reader = TableReader.openAlone(env.fs, path);
   try {
     const { partBytes, meta } = reader;
     const propertiesAt = partBytes.data + partBytes.filter + partBytes.index + partBytes.tombstones;
@@ -117,7 +116,7 @@ function checkSource(source: IngestSource, job: IngestJob, env: JobEnv): PlacedT
 }
 
 function checkCopy(path: string, job: IngestJob, env: JobEnv): void {
-  const reader = TableReader.openAlone(env.fs, path, new BlockCache(0));
+  const reader = TableReader.openAlone(env.fs, path);
   try {
     verify(reader, job);
   } finally {

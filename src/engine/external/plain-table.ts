@@ -45,7 +45,7 @@ export class PlainTable {
    * IoError
    */
   constructor(fs: Pick<Fs, 'open'>, path: string, cache = new BlockCache(0)) {
-    this.#reader = TableReader.openAlone(fs, path, cache);
+    this.#reader = TableReader.openAlone(fs, path, undefined, cache);
     this.meta = this.#reader.meta;
     try {
       this.span = spanOf(this.#reader);

@@ -6,7 +6,6 @@
 
 import { CorruptionError } from '../../base/errors.js';
 import { LOG_HEADER_BYTES } from '../../base/record-log/record-log.js';
-import { BlockCache } from '../cache/block-cache.js';
 import { FILE_MISSING, reportedRangeOf } from '../corruption/findings.js';
 import { isNewerLog } from '../recovery/left-over-logs.js';
 import type { TableMeta } from '../sst/table-meta.js';
@@ -81,7 +80,7 @@ function tablesBeside({ fs, files, version, findings }: Inspection): TableReader
     if (kind !== 'table' || known.has(fileNumber)) continue;
     findings.attempt(() => {
       const onDamagedFilter = (error: CorruptionError): void => findings.addError(error);
-      const table = TableReader.openAlone(fs, path, new BlockCache(0), { onDamagedFilter });
+      const table = TableReader.openAlone(fs, path, { onDamagedFilter });
       if (!table.isExternal) {
         found.push(table);
         return;

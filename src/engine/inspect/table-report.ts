@@ -116,7 +116,7 @@ function openTableFile(env: Env, given: string): { table: TableReader; findings:
   const findings = new FindingList(fs, splitPath(path).directory);
   const onDamagedFilter = (error: CorruptionError): void => findings.addError(error);
   return {
-    table: TableReader.openAlone(fs, path, new BlockCache(0), { onDamagedFilter }),
+    table: TableReader.openAlone(fs, path, { onDamagedFilter }),
     findings,
   };
 }

@@ -28,7 +28,6 @@ import type { Env, Fs } from '../../base/env.js';
 import { CorruptionError, NokvError } from '../../base/errors.js';
 import { directorySync, type SyncSteps } from '../../base/files/sync-steps.js';
 import { LOG_HEADER_BYTES } from '../../base/record-log/record-log.js';
-import { BlockCache } from '../cache/block-cache.js';
 import {
   directoryOf,
   type FileName,
@@ -118,7 +117,7 @@ function incomingIdentities(fs: Fs, workdir: string): Set<string> {
 function propertiesOf(fs: Fs, path: string): ReturnType<TableReader['properties']> | NokvError {
   let reader: TableReader | undefined;
   try {
-    reader = TableReader.openAlone(fs, path, new BlockCache(0));
+    reader = TableReader.openAlone(fs, path);
     return reader.properties();
   } catch (error) {
     if (!(error instanceof NokvError)) throw error;

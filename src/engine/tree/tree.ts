@@ -17,8 +17,7 @@ import { FileRemover } from '../files/file-remover.js';
 import type { FrugalFs } from '../files/frugal-fs.js';
 import { refusalAfter } from '../files/lost-file.js';
 import { readBack } from '../files/new-files.js';
-import { newIdentity } from '../files/unique-identity.js';
-import type { Manifest, ManifestInit } from '../manifest/manifest-log.js';
+import { type Manifest, manifestInit } from '../manifest/manifest-log.js';
 import type { AddValueLog, VersionEdit } from '../manifest/version-edit.js';
 import type { Version } from '../manifest/version.js';
 import type { ScanPruning } from '../sst/scan-pruning.js';
@@ -570,11 +569,6 @@ export class Tree {
       table.reader.close();
     }
   }
-}
-
-/** Returns the header fields of a new manifest. */
-export function manifestInit(env: Env, fileNumber: number): ManifestInit {
-  return { fileNumber, identity: newIdentity(env.random), bootId: env.host.bootId };
 }
 
 function missing(path: string): CorruptionError {

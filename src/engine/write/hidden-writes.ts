@@ -14,7 +14,6 @@ import { splitCollectionKey } from '../../base/rows/collection-key.js';
 import { asciiOrHex } from '../../base/text/escaped-text.js';
 import { SLICE_BYTES, type SlicedWork } from '../../base/time/sliced-work.js';
 import type { BatchOperation, PendingGroups } from '../batch.js';
-import { BlockCache } from '../cache/block-cache.js';
 import { keyText } from '../concurrency/write-set.js';
 import { KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
@@ -78,7 +77,7 @@ export class HiddenWrites {
   /** Like `admit`, for the entries of an external table. */
   *admitTable(path: string): SlicedWork {
     if (!this.#mayHide(this.#queue().lastSeq)) return;
-    const reader = TableReader.openAlone(this.#parts.env.fs, path, new BlockCache(0));
+    const reader = TableReader.openAlone(this.#parts.env.fs, path);
     const entry = reader.newCursor();
     try {
       for (const { lower, upper, version, seq } of reader.rangeTombstones()) {

@@ -5,13 +5,12 @@ import type { Env } from '../../base/env.js';
 import { CorruptionError, IoError, NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import { shellWord } from '../../base/text/shell-word.js';
-import { SLICE_BYTES, type SlicedWork } from '../../base/time/sliced-work.js';
+import type { SlicedWork } from '../../base/time/sliced-work.js';
 import { timestampOf } from '../../base/time/timestamp.js';
 import { corruptionHint } from '../../cluster/raftstore/repair/corruption-hint.js';
 import { WRITE_BYTES_MAX } from '../../cluster/rpc/messages/kv.js';
 import type { Finding } from '../../engine/corruption/findings.js';
-import { ALL_ENTRIES, soundEntries } from '../../engine/corruption/sound-entries.js';
-import { entryVersion, KIND_VALUE_POINTER } from '../../engine/entry.js';
+import { entryVersion } from '../../engine/entry.js';
 import { freeBytes } from '../../engine/files/free-bytes.js';
 import {
   hasMode,
@@ -22,14 +21,9 @@ import {
   readMode,
   STANDALONE,
 } from '../../engine/files/mode-file.js';
+import { findLargeValue } from '../../engine/inspect/large-value.js';
 import { type Inspection, openInspection } from '../../engine/inspect/open-inspection.js';
 import { readSystemRow } from '../../engine/inspect/salvage.js';
-import type { RawEntry } from '../../engine/inspect/stored-entry.js';
-import { entryOfWal } from '../../engine/inspect/wal-inspection.js';
-import { shownKey } from '../../engine/shown-key.js';
-import { rawValueLogBytes, type TableMeta } from '../../engine/sst/table-meta.js';
-import { pointerRawLength } from '../../engine/value-pointer.js';
-import { VALUE_RECORD_HEADER_BYTES } from '../../engine/vlog/format.js';
 import { storedBytes } from '../../engine/write/reserve.js';
 
 export interface Plan {
@@ -74,15 +68,6 @@ const OPEN_BYTES = MIB;
 const SNAPSHOT_BYTES = 256 * MIB;
 /** Without a full check, the search for large values reads about this much of the tables. */
 const SEARCH_BYTES = 128 * MIB;
-
-interface LargeValue {
-  /** The key, as messages show it. */
-  readonly key: string;
-  readonly bytes: number;
-}
-
-/** The plan reports corruption from its own findings. */
-const NO_FINDINGS = { addError: (): void => undefined };
 
 /** @throws IoError when the directory cannot be read */
 export function planMigration(env: Env, workdir: string, facts: PlanFacts): SlicedWork<Plan> {
@@ -222,7 +207,8 @@ class Planning {
   *#checkValueSizes(inspection: Inspection): SlicedWork {
     // The files of a running writer change, and corrupt ones are a blocker already.
     if (this.#blockers.length > 0) return;
-    const large = yield* findLargeValue(inspection, this.#facts.findings === undefined ? SEARCH_BYTES : Infinity);
+    const tableBytesMax = this.#facts.findings === undefined ? SEARCH_BYTES : Infinity;
+    const large = yield* findLargeValue(inspection, WRITE_BYTES_MAX, tableBytesMax);
     if (large === undefined) return;
     this.#warnings.push(
       `it has values above a cluster's write limit of ${WRITE_BYTES_MAX / MIB} MiB, such as ${(large.bytes / MIB).toFixed(1)} MiB under ` +
@@ -268,51 +254,4 @@ function versionAhead(version: number, nowMs: number, workdirFlag: string): stri
     `"nokv export ${workdirFlag} --out rows.jsonl", ` +
     '"nokv import rows.jsonl --workdir NEW"'
   );
-}
-
-/**
- * Returns one stored value that is too large for a write to a cluster, which may be an overwritten one. The search
- * reads the WAL, and then the tables with the largest average rows until it has read `tableBytesMax`. It never reads
- * the value log.
- */
-function* findLargeValue({ wals, tables }: Inspection, tableBytesMax: number): SlicedWork<LargeValue | undefined> {
-  for (const wal of wals) {
-    for (const at of wal.entries) {
-      const found = largeValueOf(entryOfWal(wal, at));
-      if (found !== undefined) return found;
-    }
-  }
-  const candidates = [...tables.values()]
-    .filter(
-      ({ meta }) =>
-        meta.rawBytes > WRITE_BYTES_MAX ||
-        meta.valueLog.some(({ bytes }) => bytes + (meta.valueLogSavedBytes ?? 0) > WRITE_BYTES_MAX),
-    )
-    .sort((a, b) => averageRowBytes(b.meta) - averageRowBytes(a.meta));
-  let readBytes = 0;
-  let [entryBytes, reported] = [0, 0];
-  for (const table of candidates) {
-    if (readBytes >= tableBytesMax) break;
-    readBytes += table.meta.bytes;
-    for (const entry of soundEntries(table, ALL_ENTRIES, NO_FINDINGS)) {
-      const found = largeValueOf(entry);
-      if (found !== undefined) return found;
-      entryBytes += entry.keyLength + entry.valueLength;
-      if (entryBytes - reported >= SLICE_BYTES) yield (reported = entryBytes);
-    }
-  }
-  return undefined;
-}
-
-const averageRowBytes = (meta: TableMeta): number => (meta.rawBytes + rawValueLogBytes(meta)) / meta.entries;
-
-function largeValueOf(entry: RawEntry): LargeValue | undefined {
-  const { keyBytes, keyStart, keyLength, kind, valueBytes, valueStart, valueLength } = entry;
-  const bytes =
-    kind === KIND_VALUE_POINTER
-      ? pointerRawLength(valueBytes, valueStart, valueLength) - VALUE_RECORD_HEADER_BYTES - keyLength
-      : valueLength;
-  // The limit counts the key too. An encoded key has two more bytes than the key itself, apart from escapes.
-  if (bytes + keyLength - 2 <= WRITE_BYTES_MAX) return undefined;
-  return { key: shownKey(keyBytes.subarray(keyStart, keyStart + keyLength)), bytes };
 }

@@ -109,14 +109,14 @@ describe('an external table', () => {
 
   it('fails verification if its properties are wrong or it holds a value pointer', () => {
     const lies = write(ROWS, () => ({ maxOrdinarySeq: 2, managed: null }));
-    const table = TableReader.openAlone(lies.fs, PATH, new BlockCache(0));
+    const table = TableReader.openAlone(lies.fs, PATH);
     expect(table.verify().map(({ message }) => message)).toEqual([
       expect.stringContaining('numbers differ from the table properties'),
     ]);
     table.close();
     const rows = [{ key: 'a', version: 2, seq: 2, kind: KIND_VALUE_POINTER }];
     const pointing = write(rows, factsOf(rows));
-    const second = TableReader.openAlone(pointing.fs, PATH, new BlockCache(0));
+    const second = TableReader.openAlone(pointing.fs, PATH);
     expect(second.verify()[0]?.message).toContain('has a value pointer');
     second.close();
   });

@@ -1,7 +1,6 @@
 /** The table writer: order, splitting, what it refuses, and what is left on disk. */
 
 import { describe, expect, it } from 'vitest';
-import { BlockCache } from '../../../src/engine/cache/block-cache.js';
 import { TableWriter, type TableWriterOptions } from '../../../src/engine/external/table-writer.js';
 import { decodeExternalFacts, freeBase } from '../../../src/engine/sst/external-facts.js';
 import { TableReader } from '../../../src/engine/sst/table-reader.js';
@@ -26,7 +25,7 @@ describe('TableWriter', () => {
       { columnFamily: 'default', entries: 2, deletes: 1, rangeDeletes: 0 },
       { columnFamily: 'lock', entries: 2, deletes: 0 },
     ]);
-    const reader = TableReader.openAlone(env.fs, '/out/tables/table-000002.sst', new BlockCache(0));
+    const reader = TableReader.openAlone(env.fs, '/out/tables/table-000002.sst');
     expect(reader.verify()).toEqual([]);
     expect(reader.isExternal).toBe(true);
     expect(reader.meta).toMatchObject({ fileNumber: 0, entries: 2, valueLog: [] });

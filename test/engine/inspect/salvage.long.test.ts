@@ -2,7 +2,6 @@
 
 import { describe, expect, it } from 'vitest';
 import { IoError } from '../../../src/base/errors.js';
-import { BlockCache } from '../../../src/engine/cache/block-cache.js';
 import { withBadSectors } from '../../../src/engine/corruption/bad-sectors.js';
 import { openDb } from '../../../src/engine/db.js';
 import { openInspection } from '../../../src/engine/inspect/open-inspection.js';
@@ -101,7 +100,7 @@ describe('Salvage', () => {
     const manifest = disk.list('/db').find((name) => name.startsWith('MANIFEST')) ?? '';
     const places = [`/db/${manifest} 130`, `/db/${manifest} 900`, '/db/CURRENT 3'];
     for (const path of filesBelow(disk, '/db').filter((name) => name.endsWith('.sst'))) {
-      const table = TableReader.openAlone(disk, path, new BlockCache(0));
+      const table = TableReader.openAlone(disk, path);
       places.push(`${path} ${table.partBytes.data + 10}`);
       table.close();
     }

@@ -102,7 +102,7 @@ describe.each([
       const what = `length ${length}`;
       expect(meetsDamage({ ...small, content }, what), what).toBe(true);
       const fs = tinyFs(new Map([[PATH, content]]));
-      expect(() => TableReader.openAlone(fs, PATH, new BlockCache(0)), what).toThrow(CorruptionError);
+      expect(() => TableReader.openAlone(fs, PATH), what).toThrow(CorruptionError);
       expect(fs.opened.every((file) => file.isClosed)).toBe(true);
     }
     expect(meetsDamage({ ...small, content: Uint8Array.from([...small.content, 0]) }, 'longer')).toBe(true);

@@ -2,7 +2,6 @@ import { describe, expect, it } from 'vitest';
 import { AssertionError } from '../../../src/base/assert.js';
 import { CorruptionError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
-import { BlockCache } from '../../../src/engine/cache/block-cache.js';
 import { LZ4 } from '../../../src/engine/compression/codec.js';
 import { KIND_DELETE, KIND_RANGE_DELETE, KIND_VALUE_POINTER } from '../../../src/engine/entry.js';
 import { encodeKey, FAMILY_DEFAULT, keySuccessor } from '../../../src/engine/key.js';
@@ -60,7 +59,7 @@ describe('TableBuilder.finish', () => {
       ],
       createdMs: OPTIONS.createdMs,
     });
-    const reader = TableReader.openAlone(tinyFs(new Map([[PATH, file.content]])), PATH, new BlockCache(0));
+    const reader = TableReader.openAlone(tinyFs(new Map([[PATH, file.content]])), PATH);
     expect(reader.meta).toEqual(meta);
     expect(reader.properties().options).toEqual({
       blockBytes: 4096,

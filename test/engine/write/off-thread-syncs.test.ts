@@ -6,9 +6,8 @@
 import { describe, expect, it } from 'vitest';
 import { runBlocking } from '../../../src/base/files/sync-steps.js';
 import { type Db, openDb } from '../../../src/engine/db.js';
-import { ManifestLog } from '../../../src/engine/manifest/manifest-log.js';
+import { manifestInit, ManifestLog } from '../../../src/engine/manifest/manifest-log.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
-import { manifestInit } from '../../../src/engine/tree/tree.js';
 import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../../src/tools/sim/env/mem-crash.js';
 import { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
 import { abandon, namedFiles, openOn, SMALL, WORKDIR } from '../../crash/simulation.js';

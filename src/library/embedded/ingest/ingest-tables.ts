@@ -6,7 +6,6 @@
 import { compareArrays } from '../../../base/bytes/bytes.js';
 import type { Env } from '../../../base/env.js';
 import { COLLECTIONS_MARK } from '../../../base/rows/collection-key.js';
-import { BlockCache } from '../../../engine/cache/block-cache.js';
 import type { Db } from '../../../engine/db.js';
 import { refusePlainSource } from '../../../engine/encryption/single-files.js';
 import { checkRequest, type IngestOptions, type IngestResult } from '../../../engine/external/ingest-sources.js';
@@ -50,7 +49,7 @@ export async function ingestTables(
 
 function reachesCollections({ fs, encryption }: Env, file: string): boolean {
   if (encryption !== undefined) refusePlainSource(fs, file);
-  const reader = TableReader.openAlone(fs, file, new BlockCache(0));
+  const reader = TableReader.openAlone(fs, file);
   try {
     const { lower, upper } = reader.meta;
     const first = encodeKey(FAMILY_DEFAULT, COLLECTIONS_MARK);

@@ -3,7 +3,6 @@
 import type { Fs } from '../../../base/env.js';
 import { NokvError } from '../../../base/errors.js';
 import { successorOf, type UserRange } from '../../../base/key-range.js';
-import { BlockCache } from '../../../engine/cache/block-cache.js';
 import { TableReader } from '../../../engine/sst/table-reader.js';
 import { classifyKey, markAfterChanges, type MarkedIndexes, markForRebuild } from '../../indexes/tools/tools.js';
 import { userRangeOf } from './encoded-range.js';
@@ -57,7 +56,7 @@ export class IngestMarks {
 
 /** Returns the range deletes of a table, and one of its keys from each part of a defined collection. */
 function definedRangesIn(fs: Fs, path: string): UserRange[] {
-  const reader = TableReader.openAlone(fs, path, new BlockCache(0));
+  const reader = TableReader.openAlone(fs, path);
   try {
     const ranges = reader.rangeTombstones().flatMap(({ lower, upper }) => userRangeOf(lower, upper));
     for (const row of collectionStartsIn(reader)) {

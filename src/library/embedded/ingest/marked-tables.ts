@@ -5,24 +5,16 @@
  */
 
 import type { Env } from '../../../base/env.js';
-import { limitOfFile } from '../../../base/files/file-access.js';
 import { runSliced } from '../../../base/time/sliced-work.js';
-import { BlockCache } from '../../../engine/cache/block-cache.js';
-import { BUILT_IN_CODECS } from '../../../engine/compression/codec.js';
 import { KIND_PUT } from '../../../engine/entry.js';
-import { newIdentity } from '../../../engine/files/unique-identity.js';
+import { rewriteTable } from '../../../engine/external/rewrite-table.js';
 import type { EntryCursor } from '../../../engine/iterators/entry-cursor.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
-import { EXTERNAL_FILE_NUMBER } from '../../../engine/sst/format.js';
-import { TableBuilder } from '../../../engine/sst/table-builder.js';
 import type { TableMeta } from '../../../engine/sst/table-meta.js';
 import { TableReader } from '../../../engine/sst/table-reader.js';
 import { definitionIfReadable, encodeDefinition, withStaleIndexes } from '../../indexes/format/definition.js';
 import { classifyKey } from '../../indexes/tools/tools.js';
 import { collectionStartsIn, keyOfRow } from './table-collections.js';
-
-/** The copy yields to the event loop after this many rows, so that it can be aborted. */
-const YIELD_ROWS = 10_000;
 
 interface CopyOptions {
   /**
@@ -63,7 +55,7 @@ export async function ingestMarkedTables<
  * @throws (rejects) CorruptionError, FormatError, IoError; the errors of `newPath`; the reason of `signal`
  */
 async function markedTable(env: Env, path: string, { newPath, signal }: CopyOptions): Promise<string> {
-  const reader = TableReader.openAlone(env.fs, path, new BlockCache(0));
+  const reader = TableReader.openAlone(env.fs, path);
   try {
     // The ingest refuses a table that a flush or a compaction has written, and its error should name the original.
     if (reader.properties().external === undefined || reader.meta.valueLog.length > 0) return path;
@@ -72,7 +64,7 @@ async function markedTable(env: Env, path: string, { newPath, signal }: CopyOpti
       const [corruption] = await runSliced(reader.verifyInSlices(), env.clock, { signal });
       if (corruption !== undefined) throw corruption;
       const copy = await newPath(path, reader.meta);
-      await writeCopy(env, reader, copy, signal);
+      await rewriteTable(env, reader, copy, markedValueOf, signal);
       return copy;
     }
     return path;
@@ -91,44 +83,4 @@ function markedValueOf(row: EntryCursor): Uint8Array | undefined {
   const definition = definitionIfReadable(value, found.path.at(-1) as string);
   if (definition?.indexes.some(({ state }) => state !== 'stale') !== true) return undefined;
   return encodeDefinition(withStaleIndexes(definition));
-}
-
-async function writeCopy(
-  { fs, clock, random }: Env,
-  reader: TableReader,
-  path: string,
-  signal: AbortSignal | undefined,
-): Promise<void> {
-  const { meta, options, external } = reader.properties();
-  const file = fs.open(path, 'create', limitOfFile(fs, reader.path));
-  const row = reader.newCursor();
-  try {
-    const builder = new TableBuilder(file, {
-      fileNumber: EXTERNAL_FILE_NUMBER,
-      identity: newIdentity(random),
-      createdMs: clock.nowMs(),
-      blockBytes: options.blockBytes,
-      filterBitsPerKey: options.filterBitsPerKey,
-      codec: BUILT_IN_CODECS.find(({ name }) => name === options.codec),
-      external: external && (() => external),
-    });
-    for (const { lower, upper, version, seq } of reader.rangeTombstones()) {
-      builder.addRangeTombstone(lower, upper, version, seq);
-    }
-    for (row.first(); row.valid; row.next()) {
-      const marked = markedValueOf(row);
-      const [bytes, start, length] = marked
-        ? [marked, 0, marked.length]
-        : [row.valueBytes, row.valueStart, row.valueLength];
-      const { keyBytes, keyStart, keyLength, version, seq, kind, expiresAt } = row;
-      builder.add(keyBytes, keyStart, keyLength, version, seq, kind, expiresAt, bytes, start, length);
-      if (builder.entries % YIELD_ROWS !== 0) continue;
-      await clock.nextTurn();
-      signal?.throwIfAborted();
-    }
-    builder.finish(meta.lower, meta.upper);
-  } finally {
-    row.close();
-    file.close();
-  }
 }

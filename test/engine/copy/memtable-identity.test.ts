@@ -1,10 +1,10 @@
 /** The identity of the table to which a backup writes a memtable. */
 
 import { expect, it } from 'vitest';
-import { memtableIdentitySteps } from '../../src/backup/memtable-identity.js';
-import { MIB } from '../../src/base/limits.js';
-import { Prng } from '../../src/base/prng.js';
-import { FIRST_RECORD_AT } from '../../src/engine/memtable/logged-memtable.js';
+import { MIB } from '../../../src/base/limits.js';
+import { Prng } from '../../../src/base/prng.js';
+import { memtableIdentitySteps } from '../../../src/engine/copy/memtable-table.js';
+import { FIRST_RECORD_AT } from '../../../src/engine/memtable/logged-memtable.js';
 
 function identityOf(data: Uint8Array, cursor: number, seq = 7) {
   const steps = memtableIdentitySteps({ data, cursor }, seq);
