@@ -1,20 +1,33 @@
 /**
- * Retains flushed WAL segments, so that watchers can resume from a past position. Before a segment is deleted, it is
- * hard-linked into the directory `changes`, where `index.json` lists the complete ones. On a file system without hard
- * links, it is copied.
+ * Retains flushed WAL segments, so that watchers can resume from a past position. Tables cannot serve them, because
+ * flushes and compactions drop overwritten entries. The WAL already has every change in order, so the history costs no
+ * second write: before a segment is deleted, it is hard-linked into the directory `changes`, where `index.json` lists
+ * the complete ones. On a file system without hard links, it is copied.
  *
- * Retention starts with the first `watch`, and stops `changeHistoryMs` after the last watcher has gone. Outside that
- * period this class does nothing. Segments are dropped oldest first: when they are older than `changeHistoryMs` and no
- * watcher still needs them, or unconditionally when they exceed `changeHistoryBytes` or the free disk space. Both
- * settings are stored in the workdir (retention-file.ts).
+ * Retention starts with the first `watch`, and stops `changeHistoryMs` after the last watcher has gone, so a database
+ * without watchers pays nothing. Segments are dropped oldest first: when they are older than `changeHistoryMs` and no
+ * watcher still needs them, or unconditionally when they exceed `changeHistoryBytes` or the free disk space. A stuck
+ * watcher thus cannot fill the disk. Both settings are stored in the workdir (retention-file.ts).
  *
- * The segments in the index, followed by those in the manifest, form the history. The index is durable before the
- * manifest drops a segment. Its field `next` names the segment after the last retained one. If recovery does not find
- * that segment, a process that kept no history has used the workdir, and the history starts over. Readers do not assume
- * that the history is complete:
- * they move only as far as the ledger accounts for the sequence numbers (sequence-ledger.ts).
+ * The history may be lost, but a watcher must never skip a change without an error. The segments in the index, followed
+ * by those in the manifest, form the history, and these rules keep it sound across a crash:
  *
- * An ingest is positioned at the start of a segment, before its first record. Its tables are hard-linked too.
+ * - A flush syncs and links its segment, and saves the ledger and then the index, before the manifest drops the
+ *   segment. A crash in between leaves the segment in both lists, and the next open takes it from the manifest.
+ * - The field `next` of the index names the segment after the last retained one. If recovery does not find that
+ *   segment, a process that kept no history has used the workdir, and the history starts over.
+ * - Readers do not assume that the history is complete. They move only as far as the ledger accounts for the sequence
+ *   numbers (sequence-ledger.ts).
+ * - A file is deleted only when the index no longer names it. Until then, `minValueLog` also keeps garbage collection
+ *   away from the values that its entries point to.
+ * - No token leaves the database before the index records the watch (`starting`). The next open would otherwise keep no
+ *   history for that token.
+ * - An ingest bypasses the WAL, so its tables are hard-linked too, and it is positioned at the start of a segment. It
+ *   enters the index before its manifest edit. If it fails, it leaves the index before writes resume, because they
+ *   reuse its sequence numbers.
+ *
+ * A failure to retain a segment discards the history, and the flush still succeeds. The history must not keep the
+ * database from taking writes.
  *
  * The owner of a shared database always keeps a short history. A member takes the position of a new watch at the call,
  * and the owner may learn of that watch only after a flush or a takeover.

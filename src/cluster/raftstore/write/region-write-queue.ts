@@ -1,17 +1,39 @@
 /**
- * The write queue of a leader. A write, or a step of a transaction, goes through these stages:
+ * The write queue of a leader. A timestamp request, a sync and a round of replication cost about the same for one write
+ * as for many, so concurrent writes share them, and usually share one Raft entry. Only the leader evaluates conditions
+ * and updates. An entry holds the resulting row changes, so every replica applies the same rows without deciding again.
+ *
+ * A write, or a step of a transaction, goes through these stages:
  *
  * 1. `take` validates the request and queues it, or refuses it if too much is pending. Some writes wait for the next
  *    round (rounds.ts).
- * 2. In a cluster with several regions, all writes of a round wait for one timestamp request to PD
- *    (timestamp-assignment.ts). The steps of a transaction carry their own timestamps and normally skip this stage.
+ * 2. In a region that uses PD, all writes of a round wait for one timestamp request (timestamp-assignment.ts). The
+ *    steps of a transaction carry their own timestamps and normally skip this stage.
  * 3. The leader looks up the request id (deduplication.ts), and answers a repeated request with the first result.
  * 4. The leader evaluates the request into plain row changes (request-evaluator.ts), and adds them to a draft entry,
  *    which many requests share. A write to a reserved row waits instead (reservations.ts), and returns to stage 2.
  * 5. The leader proposes the entry to Raft and tracks it (proposals.ts), so that later requests are evaluated on top of
- *    it.
+ *    it and need not wait for its commit.
  * 6. The leader responds when a plain entry is committed (proposals.ts). Otherwise `onApplied` responds when the entry
  *    has been applied on this store, or has been overwritten by another leader.
+ *
+ * Stages 3 to 5 run on one thread without any await, and the queue keeps these invariants:
+ *
+ * - A request is evaluated against everything that precedes its entry in the log. The leader proposes writes only after
+ *   it has applied an entry of its own term, so the engine holds all entries of earlier leaders, and its own are
+ *   tracked.
+ * - Each entry gets a version above every version that the region has written or closed, even in an entry in flight.
+ *   Batches are proposed in the order in which they were formed, even if PD answers them in another order.
+ * - A batch requests its timestamp after its writes have arrived, and its versions do not pass the next timestamp of
+ *   PD. A transaction that begins after the response therefore sees those writes. If PD does not answer, the region
+ *   goes on in local order, and refuses the timestamps that could miss a write.
+ * - A write is acknowledged only when its entry is committed and certain to take effect. `refuseAll` rejects only
+ *   writes that were never proposed, so a client may safely retry those. A proposed write waits for the fate of its
+ *   entry, even after the leadership has ended, and reports an unknown outcome if its deadline comes first.
+ * - The queue proposes nothing while a split or a merge is in flight. An entry after it would carry the old epoch, and
+ *   have no effect.
+ * - A full queue still takes the commits and rollbacks of transactions, because they release locks that others wait
+ *   for.
  *
  * An entry can also close a version (its field `closed`), which promises all replicas that later entries have higher
  * versions. Stale reads on followers and changefeeds rely on this promise, which is known elsewhere as a closed
