@@ -112,6 +112,93 @@ const ENGINE_LAYERS = [
   'jobs.ts', // the dispatch of jobs in a worker thread
 ];
 
+/**
+ * The files of the engine that other folders may import, by subfolder. Every other file is private. Before you add a
+ * name, check whether the code that needs it belongs in the engine.
+ */
+const ENGINE_EXPORTS = {
+  '.': 'batch db encoded-ranges entry jobs key key-range options parts receipt-keys requests shown-key stats',
+  async: 'async-read disk-reads read-gate',
+  changes: 'place',
+  compaction: 'gc-picker',
+  concurrency: 'attempts wait-lines',
+  copy: 'directory-calls sync-logs',
+  core: 'backup-log-stats nothing-written',
+  corruption: 'bad-sectors findings',
+  digest: 'backup-digest content-digest family-totals row-digest',
+  encryption: 'single-files unlock-workdir',
+  estimate: 'range-estimate',
+  external: 'built-table export-tables ingest plain-table table-writer',
+  files: `cut-off-restore durable-directory file-names free-bytes key-file-names memory-file mode-file
+      settled-path unique-identity workdir-access workdir-files`,
+  inspect: 'check-workdir open-inspection salvage',
+  iterators: 'entry-cursor',
+  manifest: 'manifest-reader version version-edit',
+  read: 'async-steps db-iterator empty-key entry-scan key-walk row scan',
+  'read-state': 'snapshot',
+  recovery: 'recovery',
+  region: 'cluster-db',
+  sst: 'table-meta table-reader',
+  'store-rows': 'transaction-rows',
+  txn: 'transaction',
+  watch: 'hub log-reader',
+  write: 'disk-room',
+};
+
+/** Further files of the engine, each for only the folders that its key matches. */
+const ENGINE_EXPORTS_FOR = {
+  backup: {
+    '.': 'value-pointer',
+    changes: 'index-file',
+    copy: 'file-copy memtable-table pinned-state value-check',
+    encryption: 'key-files',
+    manifest: 'manifest-log',
+    wal: 'format',
+    watch: 'change-of ingest-reader range-index resume',
+  },
+  cluster: {
+    estimate: 'range-sizes',
+    external: 'export-history',
+    read: 'changes-since digest-walk newer-entries',
+    region: 'lost-ranges online-compaction region-export salvager',
+    scrub: 'file-scrub',
+  },
+  'library|index\\.ts': {
+    '.': 'atomic-writes',
+    changes: 'consumer',
+    concurrency: 'guard-rows modify modify-in-transaction recent-writes reservation write-set',
+    core: 'core member-link recovery-report remote-writer',
+    external: 'ingest-job ingest-sources remove-tables rewrite-table system-rows',
+    files: 'lost-file',
+    inspect: 'salvage-sources',
+    iterators: 'key-memory lookup-result',
+    memtable: 'memtable',
+    read: 'open-visible read-limits scan-iterators visit-rows',
+    'read-state': 'read-view',
+    recovery: 'read-only-core',
+    shared: 'messages',
+    threads: 'reader',
+    txn: 'oracle run versions',
+    watch: 'open-watches watch watcher',
+    write: `earlier-writes pending-entries resolve-batch unqueued-writes write-group write-queue
+      write-queue-host`,
+  },
+  redis: {
+    read: 'entry-reader',
+  },
+  'server|tools|cli|commands': {
+    '.': 'rewrite-files',
+    copy: 'table-in-memory',
+    files: 'read-only-fs',
+    inspect: `key-history large-value lost-range-findings manifest-report space-report stored-entry
+      table-report value-log-report wal-report workdir-stats`,
+    iterators: 'value-memory',
+    sst: 'size-samples',
+    'store-rows': 'lost-ranges-row stored-locks',
+    write: 'own-versions reserve',
+  },
+};
+
 /** The parts of `cluster/raftstore`, lowest first. */
 const RAFTSTORE_LAYERS = [
   // The stored state of a store, and what it measures
@@ -415,7 +502,30 @@ const clientRules = [
   ),
 ];
 
+/** Returns the patterns of the files in a table such as ENGINE_EXPORTS. */
+const engineFiles = (table) =>
+  Object.entries(table).map(
+    ([folder, names]) => `engine/${folder === '.' ? '' : `${folder}/`}(${names.replace(/\s+/g, '|')})\\.ts$`,
+  );
+
 const engineRules = [
+  rule(
+    'engine-file-is-private',
+    'Other folders import only the files of ENGINE_EXPORTS and ENGINE_EXPORTS_FOR.',
+    { path: '^src/(?!engine/)' },
+    {
+      path: '^src/engine/',
+      pathNot: anyOf([ENGINE_EXPORTS, ...Object.values(ENGINE_EXPORTS_FOR)].flatMap(engineFiles)),
+    },
+  ),
+  ...Object.entries(ENGINE_EXPORTS_FOR).map(([importers, table]) =>
+    rule(
+      `engine-file-is-for-${importers.replace(/\W+/g, '-')}`,
+      'ENGINE_EXPORTS_FOR reserves this file for other folders.',
+      { path: '^src/', pathNot: anyOf(['engine/', importers]) },
+      { path: anyOf(engineFiles(table)) },
+    ),
+  ),
   rule(
     'sst-knows-no-logs',
     'A table reads neither log. It needs only the size of a value-log record, to add up the bytes that its pointers refer to.',

@@ -33,17 +33,38 @@ function drawnLayers(): string[] {
 }
 
 /** Returns the layers from which the rules of dependency-cruiser let a layer import, including the layer itself. */
-function importableFrom(layer: string, layers: readonly string[]): string[] {
+function importableFrom(
+  layer: string,
+  layers: readonly string[],
+  ruleComment = 'A folder imports only lower layers.',
+): string[] {
   const { forbidden } = createRequire(import.meta.url)('../../.dependency-cruiser.cjs') as {
     forbidden: ImportRule[];
   };
   const matches = (pattern: string, name: string): boolean =>
     new RegExp(pattern).test(name.endsWith('.ts') ? `src/${name}` : `src/${name}/file.ts`);
-  const rule = forbidden.find(
-    ({ comment, from }) => comment === 'A folder imports only lower layers.' && matches(from.path, layer),
-  );
+  const rule = forbidden.find(({ comment, from }) => comment === ruleComment && matches(from.path, layer));
   return layers.filter((other) => rule !== undefined && matches(rule.to.pathNot, other));
 }
+
+describe('the picture of the engine', () => {
+  it('shows each part once, in the order of the import rules', () => {
+    const picture = blocksOf('docs/internals/architecture.md').find(({ code }) => code.includes('The data model'));
+    const rows = (picture?.code.split(/\n(?= \w)/) ?? []).reverse();
+    // Two or more spaces end the title of a row.
+    const names = rows.flatMap((row) =>
+      row
+        .replace(/^.*?\w {2,}/, '')
+        .trim()
+        .split(/\s+/),
+    );
+    expect(names.toSorted()).toEqual(readdirSync(join(ROOT, 'src/engine')).toSorted());
+    const parts = names.map((name) => `engine/${name}`);
+    const comment = 'A part of engine imports only the parts before it.';
+    for (const [i, part] of parts.entries())
+      expect(importableFrom(part, parts, comment)).toEqual(parts.slice(0, i + 1));
+  });
+});
 
 describe('the picture of the layers', () => {
   it('shows each top-level folder of src once', () => {
