@@ -1,6 +1,6 @@
 /**
- * The part of Env for a database that several processes share (src/library/multi-process): the sockets and the head file in its
- * workdir, and the thread of its owner. See docs/internals/members.md.
+ * The part of Env for a database that several processes share (src/library/multi-process): the sockets and the head
+ * file in its workdir, and the thread of its owner. See docs/internals/members.md.
  */
 
 import type { PlainError } from './errors.js';

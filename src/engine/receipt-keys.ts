@@ -1,7 +1,7 @@
 /**
  * The keys of receipts: rows of the system family with which the owner of a shared database recognizes the requests
- * that it has already applied (library/multi-process/receipts.ts). They are no user data, so they never go to the value log, and a
- * migration removes them.
+ * that it has already applied (library/multi-process/receipts.ts). They are no user data, so they never go to the value
+ * log, and a migration removes them.
  */
 
 import { equalBytes } from '../base/bytes/bytes.js';

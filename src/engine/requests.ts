@@ -1,6 +1,7 @@
 /**
  * The parts of a request that depend on the engine: the options of reads, which may name a snapshot, and the conversion
- * of batches and ranges to entry kinds and encoded keys. The other types and checks of requests are in src/base/arguments.
+ * of batches and ranges to entry kinds and encoded keys. The other types and checks of requests are in
+ * src/base/arguments.
  */
 
 import {

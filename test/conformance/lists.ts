@@ -1,6 +1,6 @@
 /**
- * The part of the conformance suite for `find`, `live` and filtered counts in key order. test/library/queries has the tests for
- * indexes.
+ * The part of the conformance suite for `find`, `live` and filtered counts in key order. test/library/queries has the
+ * tests for indexes.
  */
 
 import { expect } from 'vitest';

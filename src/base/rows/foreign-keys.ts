@@ -31,7 +31,9 @@ export interface ForeignRows<T = KeySpan | undefined> {
 /** The range of all collections. A name is UTF-8, which has no byte from f5 on. */
 export const COLLECTIONS_RANGE: KeySpan = { start: COLLECTIONS_MARK, end: Uint8Array.of(0xff, 0xff, 0xf5) };
 
-/** The prefix of the root's claims on keys with a foreign layout (library/handles/root/root-keys.ts). On disk, frozen. */
+/**
+ * The prefix of the root's claims on keys with a foreign layout (library/handles/root/root-keys.ts). On disk, frozen.
+ */
 export const CLAIMS = metadataKeyOf(EMPTY_BYTES, 'root/');
 
 const ALL_KEYS: UserRange = { start: undefined, end: undefined };

@@ -1,4 +1,6 @@
-/** Parses a topology file. topology-schema.ts checks the types of its fields, and topology-checks.ts their consistency. */
+/**
+ * Parses a topology file. topology-schema.ts checks the types of its fields, and topology-checks.ts their consistency.
+ */
 
 import type { NokvError } from '../../base/errors.js';
 import { checkTopology } from './topology-checks.js';

@@ -3,9 +3,9 @@
  *
  *   token = log . bytes . chain . skip        integers in base 36: "5.1jk.1b2c3d4.0"
  *
- * `chain` is the log's running checksum over everything before the position (base/record-log/record-log.ts). A token therefore
- * matches only the database that issued it, and copies that share its history up to that point. A token for records
- * that a power loss dropped does not match either.
+ * `chain` is the log's running checksum over everything before the position (base/record-log/record-log.ts). A token
+ * therefore matches only the database that issued it, and copies that share its history up to that point. A token for
+ * records that a power loss dropped does not match either.
  */
 
 import { NokvError, typeError } from '../../base/errors.js';

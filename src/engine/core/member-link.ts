@@ -1,7 +1,7 @@
 /**
- * What the engine needs from a member of a database that several processes share (src/library/multi-process). A member's engine is a
- * read-only one. It follows the owner before each read, and hands its writes to a `RemoteWriter` instead of a write
- * queue.
+ * What the engine needs from a member of a database that several processes share (src/library/multi-process). A
+ * member's engine is a read-only one. It follows the owner before each read, and hands its writes to a `RemoteWriter`
+ * instead of a write queue.
  */
 
 import type { EncodedRange } from '../../base/key-range.js';

@@ -54,7 +54,10 @@ export function isOwnFileName(directory: string, name: string): boolean {
   return OWN_FILE_NAMES.get(directory)?.test(name) === true;
 }
 
-/** A table that a member has put into a shared workdir for the owner to ingest (library/multi-process/member/remote-ingest.ts). */
+/**
+ * A table that a member has put into a shared workdir for the owner to ingest
+ * (library/multi-process/member/remote-ingest.ts).
+ */
 export interface StagedName {
   /** The id of the member. */
   readonly member: string;

@@ -1,7 +1,7 @@
 /**
  * The offsets of a memtable's latest entries, in the order of their insertion. Readers in any thread learn from it
- * which keys have been written since they last looked (read-state/dead-ranges.ts), so the writer needs to know nothing about
- * them.
+ * which keys have been written since they last looked (read-state/dead-ranges.ts), so the writer needs to know nothing
+ * about them.
  *
  * The memory consists of 32-bit words: the number of inserts, and then a ring of offsets whose length is a power of
  * two.

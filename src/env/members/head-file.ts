@@ -1,6 +1,6 @@
 /**
- * Opens the head file of a shared workdir (library/multi-process/head.ts). Members keep it open across takeovers, so NoKV never
- * deletes it, and replaces it only if it is unusable. No symbolic link is followed.
+ * Opens the head file of a shared workdir (library/multi-process/head.ts). Members keep it open across takeovers, so
+ * NoKV never deletes it, and replaces it only if it is unusable. No symbolic link is followed.
  */
 
 import { randomUUID } from 'node:crypto';

@@ -1,6 +1,6 @@
 /**
- * The flags, the variables and the output of `nokv compact --cluster`. test/library/client/admin/compact.long.test.ts covers
- * the work itself.
+ * The flags, the variables and the output of `nokv compact --cluster`. test/library/client/admin/compact.long.test.ts
+ * covers the work itself.
  */
 
 import { writeFileSync } from 'node:fs';

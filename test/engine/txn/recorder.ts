@@ -1,7 +1,7 @@
 /**
  * Runs random transactions of several clients on a simulated machine, and records their history for the checker
- * (src/tools/sim/check/transactions.ts). Each value identifies its write as "writer.write". Clients yield at random points
- * and syncs complete at random times, so that commits are encoded, synced and made visible in every order.
+ * (src/tools/sim/check/transactions.ts). Each value identifies its write as "writer.write". Clients yield at random
+ * points and syncs complete at random times, so that commits are encoded, synced and made visible in every order.
  */
 
 import { ConflictError } from '../../../src/base/errors.js';

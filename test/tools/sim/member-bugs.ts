@@ -1,4 +1,7 @@
-/** The rules that keep a database with `multiProcess` correct (src/library/multi-process), each as the edit that removes it. */
+/**
+ * The rules that keep a database with `multiProcess` correct (src/library/multi-process), each as the edit that removes
+ * it.
+ */
 
 import { posix } from 'node:path';
 import type { Guarantee } from '../../../src/tools/sim/violation.js';

@@ -119,8 +119,8 @@ export interface HibernateMessage {
 
 /**
  * A store that lacks the cluster identity requests it from another peer of a region, or gets the reply
- * (raftstore/lifecycle/identity-search.ts). The identity is the random number in the cluster record, not the `clusterId`
- * string.
+ * (raftstore/lifecycle/identity-search.ts). The identity is the random number in the cluster record, not the
+ * `clusterId` string.
  */
 export interface IdentityMessage {
   readonly regionId: number;

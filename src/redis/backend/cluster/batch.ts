@@ -1,7 +1,7 @@
 /**
  * Runs a batch of commands as one managed transaction. This is the whole general path, in the gateway's thread and in a
- * worker thread. The retry loop (engine/concurrency/attempts.ts) and the wait for a turn (client/txn/managed-attempt.ts) are
- * those of the client's `transaction`.
+ * worker thread. The retry loop (engine/concurrency/attempts.ts) and the wait for a turn
+ * (client/txn/managed-attempt.ts) are those of the client's `transaction`.
  *
  * 1. The command closures run one after another at one snapshot (decision.ts).
  * 2. One write commits the changes of all commands, on the condition that the rows that they have read are unchanged.

@@ -1,7 +1,7 @@
 /**
- * A simulated machine on which several processes share one disk, for the members of a database (src/library/multi-process). The
- * thread in which a member runs the owner has its own events. It dies with its process, but it keeps running while the
- * member's own thread is blocked.
+ * A simulated machine on which several processes share one disk, for the members of a database
+ * (src/library/multi-process). The thread in which a member runs the owner has its own events. It dies with its
+ * process, but it keeps running while the member's own thread is blocked.
  *
  * A *step* of an owner is a change of the disk, or a message that it sends. `onStep` is called before each, and may
  * kill the owner there.

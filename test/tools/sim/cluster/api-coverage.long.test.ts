@@ -39,8 +39,8 @@ const OF_INDEXES = [
   'ClusterTransaction.visitRows',
 ];
 /**
- * Only `find`, `count` and `live` call these internal members. test/library/queries/random-lists.long.test.ts runs those calls on
- * a simulated cluster with failovers.
+ * Only `find`, `count` and `live` call these internal members. test/library/queries/random-lists.long.test.ts runs
+ * those calls on a simulated cluster with failovers.
  */
 const OF_LISTS = ['ClusterClient.liveHost', 'ClusterScan.setPageRows', 'TransactionScan.setPageRows'];
 /**
