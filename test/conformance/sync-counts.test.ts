@@ -1,14 +1,14 @@
 /** Counts the syncs of the calls that write many times, and cuts the power as soon as such a call has ended. */
 
 import { describe, expect, it } from 'vitest';
-import { VERSION_MAX, VERSION_MIN } from '../../src/library/multi-process/protocol.js';
+import { VERSIONS } from '../../src/base/features.js';
 import { CITY, defineUsers, keyAt, putUsers, userAt, type Users } from '../library/indexes/fixture.js';
 import { type EmbeddedForm, ENCODINGS, startEmbedded } from './forms.js';
 
 /** The rows take ten steps. */
 const ROWS = 2000;
 /** No rotation of the memtable adds its syncs, and no older owner syncs each step. */
-const ROOMY = { open: { memtableBytes: 16 << 20 }, ownerVersion: VERSION_MAX };
+const ROOMY = { open: { memtableBytes: 16 << 20 }, ownerVersion: VERSIONS.member.newest };
 
 /** Returns the number of syncs of the WAL during `work`. */
 async function syncsOf(form: EmbeddedForm, work: () => Promise<unknown>): Promise<number> {
@@ -129,7 +129,7 @@ describe.each(['one process', 'another member'] as const)('in %s', (name) => {
 });
 
 it('lets an older owner sync each step of a clear, because it cannot hide them from watches', async () => {
-  const form = await startEmbedded('another member', { ...ROOMY, ownerVersion: VERSION_MIN });
+  const form = await startEmbedded('another member', { ...ROOMY, ownerVersion: VERSIONS.member.oldest });
   const users = await withUsers(form);
   expect(await syncsOf(form, () => users.clear())).toBe(10);
   expect(await form.settled((await afterPowerCut(form)).count())).toBe(0);

@@ -20,7 +20,6 @@ import { serve } from './backend/embedded/backend-fixture.js';
 import { FACTS } from './gateway-fixture.js';
 import { countRows, run } from './keyspace/keyspace-fixture.js';
 import { MemNet } from './mem-net.js';
-import { askBackend } from './rdb/sample-data.js';
 
 interface Stage {
   readonly env: Pick<Env, 'random' | 'log'> & { readonly clock: Clock };

@@ -24,11 +24,8 @@ export interface Arena {
   readonly index: SharedArrayBuffer;
   /** The Bloom filter of the keys (memtable.ts). */
   readonly filter: SharedArrayBuffer;
-  /**
-   * The latest inserts (insert-journal.ts). A writer of release 0.7.0 or earlier shares no journal with its reader
-   * threads.
-   */
-  readonly journal?: SharedArrayBuffer | undefined;
+  /** The latest inserts (insert-journal.ts). */
+  readonly journal: SharedArrayBuffer;
 }
 
 export interface ArenaPoolMetrics {

@@ -153,7 +153,7 @@ export class DeadRanges {
   /** Visits the keys that were inserted between two marks. Returns false if some of them are unknown. */
   #visitInserts(from: Marks, to: Marks, visit: (key: Uint8Array, start: number, length: number) => void): boolean {
     return this.#memtables.every(({ journal, data, view }, i) => {
-      const offsets = journal?.between(from[i] as number, to[i] as number);
+      const offsets = journal.between(from[i] as number, to[i] as number);
       if (offsets === undefined) return false;
       for (const at of offsets) visit(data, entryKeyStart(view, at), entryKeyLength(view, at));
       return true;
@@ -197,7 +197,7 @@ export class DeadRanges {
   }
 }
 
-const insertsOf = ({ journal }: Memtable): number => journal?.count() ?? 0;
+const insertsOf = ({ journal }: Memtable): number => journal.count();
 
 const insertsWorth = (keys: number): number => INSERTS_MIN + INSERTS_PER_KEY * keys;
 

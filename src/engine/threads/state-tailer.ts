@@ -1,12 +1,13 @@
 /** Rebuilds the read state of a database in a reader thread, from the messages that the writer thread posts. */
 
 import type { Env, ThreadChannel } from '../../base/env.js';
+import { NokvError } from '../../base/errors.js';
 import { BlockCache } from '../cache/block-cache.js';
 import { FrugalFs } from '../files/frugal-fs.js';
 import { FixedManifest } from '../manifest/fixed-manifest.js';
 import { EMPTY_VERSION, type Version } from '../manifest/version.js';
 import { LoggedMemtable } from '../memtable/logged-memtable.js';
-import { Memtable, type MemtableDescriptor } from '../memtable/memtable.js';
+import { Memtable } from '../memtable/memtable.js';
 import { deadRangeSettings } from '../read-state/dead-ranges.js';
 import { ReadState } from '../read-state/read-view.js';
 import { readerFilesMax } from '../shared/file-budget.js';
@@ -166,7 +167,11 @@ export class StateTailer {
   }
 
   #attach({ descriptor, logNumber, minValueLog }: SharedMemtable): LoggedMemtable {
-    const memtable = Memtable.attach(descriptor as MemtableDescriptor, this.#control);
+    // Releases up to 0.7.0 have the same SHARED_FORMAT, but share no journal.
+    if (descriptor?.journal === undefined) {
+      throw new NokvError('NOKV_INVALID', 'Cannot attach: the database was opened by another version of nokv');
+    }
+    const memtable = Memtable.attach(descriptor, this.#control);
     return new LoggedMemtable(memtable, logNumber, undefined, NO_POOL, minValueLog, 0);
   }
 

@@ -23,7 +23,7 @@ const HELD_BY_MEMBERS =
   'Several processes share this database. Pass { multiProcess: true } to open here too, or stop all of them';
 
 /**
- * True if `workdir` asks for a database in memory. Release 880dfc0 took the name for a path, so a directory or link of
+ * True if `workdir` asks for a database in memory. Release 0.4 took the name for a path, so a directory or link of
  * that name may hold data, and is opened as before.
  */
 export function isInMemory(fs: Fs, workdir: string): boolean {

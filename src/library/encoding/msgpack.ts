@@ -35,8 +35,7 @@ const MAP_TYPE = 0x4d;
 /** Extension type of a long text that begins with a byte order mark: its UTF-8; on disk, frozen. */
 const MARKED_TEXT_TYPE = 0x55;
 /**
- * msgpackr's extension type of an error: an array of name, message and cause. A `code` may follow, which releases up to
- * 0.9.0 ignore.
+ * msgpackr's extension type of an error: an array of name, message and cause. A `code` may follow.
  */
 const ERROR_TYPE = 0x65;
 /**

@@ -9,7 +9,7 @@
  *
  * The file has 16 u32 words in the machine's byte order. The first ten name the *synced* end of the log, up to which
  * every write is as durable as it has asked to be. The other six name the *visible* end, which is ahead during a sync.
- * Releases up to 0.10.0 know only the first part, so their members never see a write that waits for its sync, and their
+ * Release 0.10.0 knows only the first part, so its members never see a write that waits for its sync, and its
  * owners never show one. Each part ends with a checksum, which detects a read that overlaps a write. The second one
  * covers the first, so it also detects a second part that such an owner has left behind.
  */

@@ -1,6 +1,7 @@
 /**
  * The messages between the members of a shared database and its owner, and their limits. A frame (channel.ts) holds
- * whole messages, each of which begins with its kind. docs/internals/formats/members.md defines the bytes.
+ * whole messages, each of which begins with its kind. docs/internals/formats/members.md defines the bytes, and
+ * base/features.ts lists the versions.
  */
 
 import type { ByteReader } from '../../base/bytes/byte-reader.js';
@@ -16,21 +17,6 @@ import {
 } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import { conflictOn } from '../../engine/shown-key.js';
-
-/**
- * The range of protocol versions that this build speaks. A release must also speak the version of the release before
- * it.
- */
-export const VERSION_MIN = 1;
-export const VERSION_MAX = 4;
-/** The first version with FLAG_RUN. */
-export const VERSION_RUNS = 2;
-/** The first version with KIND_PROGRESS. */
-export const VERSION_PROGRESS = 2;
-/** The first version in which the batches of the change log have the changes of the workdir's users. */
-export const VERSION_LOGGED_USERS = 3;
-/** The first version whose members see a write before its sync (head.ts). It adds KIND_VISIBLE and `untilSynced`. */
-export const VERSION_UNSYNCED_READS = 4;
 
 /** The kinds of a member's messages. */
 export const KIND_HELLO = 1;
@@ -63,7 +49,7 @@ export const FLAG_MAY_RETRY = 16;
 export const FLAG_RUN = 32;
 /** The run is one mixed batch, which takes effect entirely or not at all. */
 export const FLAG_ATOMIC = 64;
-/** The write has the durability DEFERRED (base/arguments/checks.ts). An owner before version 4 gets FLAG_DISK instead. */
+/** The write has the durability DEFERRED (base/arguments/checks.ts). An owner of 0.10.0 gets FLAG_DISK. */
 export const FLAG_DEFERRED = 128;
 
 /** The size limit of one request. It fits the largest value. */
@@ -86,6 +72,11 @@ export function violation(reason: string): NokvError {
     details: { reason },
   });
 }
+
+/** The hint of the refusal between a member and an owner that have no protocol version in common. */
+export const UPGRADE_HINT =
+  'Only consecutive releases can share a database. Upgrade its processes one release at a time, or stop all of them ' +
+  'and start them with the newer release';
 
 /** Encodes plain data as JSON text. The decoder does not check its shape. */
 export function json<T>(): Codec<T> {

@@ -14,6 +14,7 @@ import { verifyWith } from '../../../src/backup/verify-backups.js';
 import { SYSTEM_FAMILY } from '../../../src/base/arguments/families.js';
 import { EMPTY_CATALOG } from '../../../src/base/auth/catalog.js';
 import { NokvError } from '../../../src/base/errors.js';
+import { VERSIONS } from '../../../src/base/features.js';
 import { MIB } from '../../../src/base/limits.js';
 import { CATALOG_KEY } from '../../../src/base/rows/catalog-key.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
@@ -158,12 +159,9 @@ describe('the replay check', () => {
   });
 });
 
-it.each([
-  [2, 'in the base'],
-  [3, 'changed'],
-])('a member with protocol version %i restores the users "%s"', async (version, expected) => {
+it('a member logs the users through an owner of the previous release', async () => {
   const machine = new LocalMachine();
-  machine.version = version;
+  machine.version = VERSIONS.member.oldest;
   const { db } = await machine.settled(machine.open(TINY));
   await machine.settled(db.put(CATALOG_KEY, 'in the base', SYSTEM));
   const follower = await machine.settled(db.followBackup(BACKUPS));
@@ -174,6 +172,6 @@ it.each([
   await machine.settled(machine.clock.sleep(5));
   await machine.settled(db.backup(BACKUPS));
   await machine.settled(follower.checkpoint());
-  expect(await usersAt(machine.fs, at)).toBe(expected);
+  expect(await usersAt(machine.fs, at)).toBe('changed');
   expect(await replayOf(machine.fs)).toMatchObject([{ isEqual: true }]);
 });

@@ -24,6 +24,7 @@ import {
 } from '../../../src/engine/entry.js';
 import { jobStarter, startJob } from '../../../src/engine/jobs.js';
 import { filterBytesFor } from '../../../src/engine/memtable/arena-pool.js';
+import { journalBytesFor } from '../../../src/engine/memtable/insert-journal.js';
 import { indexBytesFor, Memtable } from '../../../src/engine/memtable/memtable.js';
 import type { RangeTombstone } from '../../../src/engine/range-tombstones.js';
 import type { TableMeta, ValueLogReference } from '../../../src/engine/sst/table-meta.js';
@@ -58,6 +59,7 @@ function memtableOf(kind: 'art' | 'skiplist', { entries, tombstones }: Contents)
     data: new SharedArrayBuffer(MIB),
     index: new SharedArrayBuffer(indexBytesFor(kind, 1000)),
     filter: new SharedArrayBuffer(filterBytesFor(MIB)),
+    journal: new SharedArrayBuffer(journalBytesFor(MIB)),
   };
   const memtable = Memtable.create(kind, arena, { u32: () => 12_345 });
   const all = [

@@ -16,6 +16,7 @@ import {
 } from '../../../src/engine/entry.js';
 import { encodeKey, FAMILY_DEFAULT, FAMILY_SYSTEM } from '../../../src/engine/key.js';
 import { type Arena, filterBytesFor } from '../../../src/engine/memtable/arena-pool.js';
+import { journalBytesFor } from '../../../src/engine/memtable/insert-journal.js';
 import type { MemtableCursor } from '../../../src/engine/memtable/memtable-cursor.js';
 import { indexBytesFor, Memtable } from '../../../src/engine/memtable/memtable.js';
 import type { MemtableKind } from '../../../src/engine/options.js';
@@ -35,6 +36,7 @@ export function dirtyArena(dataBytes: number, indexBytes: number, seed = 7): Are
     data: new SharedArrayBuffer(dataBytes),
     index: new SharedArrayBuffer(indexBytes),
     filter: new SharedArrayBuffer(filterBytesFor(dataBytes)),
+    journal: new SharedArrayBuffer(journalBytesFor(dataBytes)),
   };
   const random = new Prng(seed);
   random.fill(new Uint8Array(arena.data));

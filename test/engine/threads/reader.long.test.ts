@@ -1,5 +1,5 @@
 import { runInNewContext } from 'node:vm';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { BusyError, ClosedError, IoError, ReadOnlyError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
 import { type Db, openDb } from '../../../src/engine/db.js';
@@ -341,4 +341,12 @@ describe('readers in a process with few file descriptors', () => {
     readForLong(second);
     expect(env.fs.openFiles - ofDatabase).toBe(30);
   });
+});
+
+it('refuses a writer that shares no journal, as that of 0.7.0', async () => {
+  const opened = await openShared();
+  const { memtable } = opened.db.parts.writeQueueOrThrow('test').active;
+  const descriptor = { ...memtable.descriptor(), journal: undefined as never };
+  vi.spyOn(memtable, 'descriptor').mockReturnValue(descriptor);
+  expect(() => attachTo(opened)).toThrow('opened by another version of nokv');
 });

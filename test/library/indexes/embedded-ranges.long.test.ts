@@ -79,8 +79,8 @@ it.each([
   expect(await users.count()).toBe(5);
 });
 
-it('deletes a range through an owner of version 1', async () => {
-  const { env } = Object.assign(new LocalMachine(), { version: 1 }).start();
+it('deletes a range through an owner', async () => {
+  const { env } = new LocalMachine().start();
   const users = await defineUsers((await openBytes(env, '/db', { multiProcess: true })) as unknown as Database);
   await users.index('email', EMAIL);
   await Promise.all([putUsers(users, 5), users.deleteRange(keyAt(1), 'z'), users.put('v', userAt(2))]);

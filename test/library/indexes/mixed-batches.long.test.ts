@@ -2,18 +2,10 @@
 
 import { beforeAll, describe, expect, it } from 'vitest';
 import type { NokvError } from '../../../src/base/errors.js';
-import { openBytes } from '../../../src/library/embedded/open-bytes.js';
 import type { Database } from '../../../src/library/types/database.js';
-import { LocalMachine } from '../multi-process/local-machine.js';
 import { cluster, defineUsers, EMAIL, ENCODINGS, type Form, FORMS, type User } from './fixture.js';
 
 type Subject = Pick<Form, 'db' | 'settled'>;
-
-async function withOlderOwner(): Promise<Subject> {
-  const { env } = Object.assign(new LocalMachine(), { version: 1 }).start();
-  const db = (await openBytes(env, '/db', { multiProcess: true })) as unknown as Database;
-  return { db, settled: (promise) => promise };
-}
 
 async function open(db: Database) {
   const [users, events] = [await defineUsers(db), await db.define<string, User>('events', ENCODINGS)];
@@ -31,10 +23,7 @@ async function open(db: Database) {
 const codesOf = async (calls: Promise<unknown>[]): Promise<string[]> =>
   (await Promise.allSettled(calls)).map((one) => (one.status === 'fulfilled' ? 'ok' : (one.reason as NokvError).code));
 
-describe.each<readonly [string, () => Promise<Subject>]>([
-  ...FORMS,
-  ['a member with an owner of version 1', withOlderOwner],
-])('on %s', (_name, start) => {
+describe.each(FORMS)('on %s', (_name, start) => {
   let form: Subject;
   beforeAll(async () => {
     form = await start();

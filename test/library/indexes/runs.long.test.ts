@@ -5,6 +5,7 @@
 
 import { describe, expect, it } from 'vitest';
 import type { NokvError } from '../../../src/base/errors.js';
+import { VERSIONS } from '../../../src/base/features.js';
 import { MIB } from '../../../src/base/limits.js';
 import type { ByteDb } from '../../../src/library/embedded/db.js';
 import { openBytes } from '../../../src/library/embedded/open-bytes.js';
@@ -28,6 +29,7 @@ import {
   userAt,
 } from './fixture.js';
 
+const { oldest, newest } = VERSIONS.member;
 const codesOf = (calls: Promise<unknown>[]) =>
   Promise.all(
     calls.map((call) =>
@@ -58,8 +60,8 @@ function start(version?: number, options: object = {}) {
 
 describe.each([
   ['one process', undefined],
-  ['a member', 2],
-  ['a member with an owner of version 1', 1],
+  ['a member', newest],
+  ['a member with an owner of the previous release', oldest],
 ])('%s', (_name, version) => {
   it('gives each call of a mixed run its own result, in the order of the calls', async () => {
     const { db, users, events, plain } = await start(version);
@@ -239,9 +241,9 @@ describe('the write queue', () => {
 });
 
 it.each([
-  [2, 2],
-  [2, 1],
-  [1, 2],
+  [newest, newest],
+  [newest, oldest],
+  [oldest, newest],
 ])('runs keep their results and their order if an owner of version %i yields to one of %i', async (before, after) => {
   const { machine, program: host } = await start(before);
   const { program, users, plain } = await join(machine, { multiProcess: true });

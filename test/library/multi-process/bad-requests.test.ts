@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import type { ByteWriter } from '../../../src/base/bytes/byte-writer.js';
+import { VERSIONS } from '../../../src/base/features.js';
 import { Prng } from '../../../src/base/prng.js';
 import { KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE } from '../../../src/engine/entry.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
@@ -15,14 +16,13 @@ import {
   KIND_WRITE,
   readFailure,
   SLOTS_MAX,
-  VERSION_MAX,
 } from '../../../src/library/multi-process/protocol.js';
 import { rowsOf } from '../../engine/db-fixture.js';
 import { defineUsers, storedKey } from '../indexes/fixture.js';
 import { LocalMachine } from './local-machine.js';
 
 /** Connects as a program that speaks the protocol by hand. */
-async function connect(machine: LocalMachine, version = VERSION_MAX) {
+async function connect(machine: LocalMachine, version: number = VERSIONS.member.newest) {
   const kinds: number[] = [];
   const refusals: Error[] = [];
   let channel!: Channel;
@@ -95,15 +95,13 @@ function writeRun(channel: Channel, fields: Partial<typeof GOOD_RUN>): void {
   writer.raw(Uint8Array.of(0, 0));
 }
 
-test('the run from which the malformed ones differ is accepted, except in version 1', async () => {
+test('the run from which the malformed ones differ is accepted', async () => {
   const machine = new LocalMachine();
   const users = await defineUsers((await machine.open()).db as never);
-  for (const version of [1, 2]) {
-    const { channel, end } = await connect(machine, version);
-    writeRun(channel, {});
-    await machine.quiet();
-    expect([end.isClosed, users.has('a')]).toEqual([version === 1, version === 2]);
-  }
+  const { channel, end } = await connect(machine);
+  writeRun(channel, {});
+  await machine.quiet();
+  expect([end.isClosed, users.has('a')]).toEqual([false, true]);
 });
 
 type Peer = Awaited<ReturnType<typeof connect>>;
@@ -162,11 +160,19 @@ test('writes with random bytes changed leave a database that serves, flushes and
   expect(rowsOf((await machine.open()).db.scan())).toEqual(rows);
 });
 
-test('a member of an incompatible release is told which process to upgrade', async () => {
+const { oldest, newest } = VERSIONS.member;
+const REFUSAL = { code: 'NOKV_FORMAT', hint: expect.stringContaining('one release at a time') as string };
+
+test('a member refuses an owner that is too old, with the upgrade step', async () => {
+  const machine = Object.assign(new LocalMachine(), { version: oldest - 1 });
+  await expect(machine.open()).rejects.toMatchObject(REFUSAL);
+});
+
+test.each([oldest - 1, newest + 1])('a member of protocol %i is refused with the upgrade step', async (version) => {
   const machine = new LocalMachine();
   await machine.open();
-  const { refusals } = await connect(machine, VERSION_MAX + 1);
-  expect(refusals).toMatchObject([{ code: 'NOKV_FORMAT' }]);
+  const { refusals } = await connect(machine, version);
+  expect(refusals).toMatchObject([REFUSAL]);
   expect(refusals[0]!.message).toMatch(/its owner, process \d+, runs an incompatible release/);
 });
 

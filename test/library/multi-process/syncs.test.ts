@@ -1,10 +1,10 @@
 /** A write is visible to all members before its sync, and no result that rests on it arrives before that sync. */
 
 import { expect, onTestFinished, test } from 'vitest';
+import { VERSIONS } from '../../../src/base/features.js';
 import { HEAD_NAME } from '../../../src/base/member-site.js';
 import type { ByteDb } from '../../../src/library/embedded/db.js';
 import { Head } from '../../../src/library/multi-process/head.js';
-import { VERSION_UNSYNCED_READS } from '../../../src/library/multi-process/protocol.js';
 import { LOSE_UNSYNCED } from '../../../src/tools/sim/env/mem-crash.js';
 import { text } from '../../engine/db-fixture.js';
 import { defineUsers, EMAIL } from '../indexes/fixture.js';
@@ -117,7 +117,7 @@ test('a transaction that has read only synced writes needs no owner', async () =
   expect(await readK(db)).toBe('unsynced by choice');
 });
 
-test.each([undefined, VERSION_UNSYNCED_READS - 1])(
+test.each([undefined, VERSIONS.member.oldest])(
   'a transaction outlasts the owner whose sync it awaits, if the next one speaks version %s',
   async (version) => {
     const { machine, host, other, db, putUnsynced, endSyncs } = await start();

@@ -1,7 +1,6 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { leaseMsFor } from '../../../src/engine/concurrency/wait-lines.js';
 import type { ByteDb } from '../../../src/library/embedded/db.js';
-import { Places } from '../../../src/library/multi-process/member/places.js';
 import { Turn } from '../../../src/library/multi-process/owner/turns.js';
 import { SILENCE_MS_MAX } from '../../../src/library/multi-process/protocol.js';
 import type { DefinedCollection } from '../../../src/library/types/database.js';
@@ -125,15 +124,9 @@ describe.each(['plain', 'defined'])('transactions of a %s collection', (kind) =>
   test('need one retry if each reads what the others write', () => shareQuota(kind, 110, 1));
 });
 
-test('transactions need two retries if the owner grants turns beside their rivals, as 0.7.0 does', async () => {
+test('transactions need two retries if the owner grants turns before their rivals have ended', async () => {
   vi.spyOn(Turn.prototype, 'dependsOn').mockReturnValue(false);
   await shareQuota('plain', 12, 2);
-});
-
-test('a transaction waits for one lease of a stopped member that has many places, as in 0.7.0', async () => {
-  vi.spyOn(Places.prototype, 'tryTake').mockReturnValue(true);
-  const { msOf, host } = await withStoppedGuest();
-  expect(await msOf(increment(host.rows, 'hot'))).toBeLessThan(2 * LEASE_MS);
 });
 
 test.each([1, MANY])('transactions that wait for %i keys do not hold back the writes of their member', async (keys) => {

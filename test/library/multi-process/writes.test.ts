@@ -224,9 +224,8 @@ test.each([false, true])('compact keeps the history for a new watch (takeover: %
   });
 });
 
-test('a takeover repeats the write that a defined write waits for at an owner of version 1', async () => {
+test('a takeover repeats the write before a defined write, and the defined write', async () => {
   const machine = new LocalMachine();
-  machine.version = 1;
   const [host, { db, end }] = [await machine.open(), await machine.open()];
   const people = await machine.settled(definePeople(db));
   end!.other.isDeaf = true;
@@ -237,11 +236,11 @@ test('a takeover repeats the write that a defined write waits for at an owner of
   expect(writes).toEqual([{ isDone: true }, { isDone: true }]);
 });
 
-describe('a defined write that has timed out at an owner of version 1', () => {
+describe('a defined write that has timed out', () => {
   const person = (key: string, call = 1) => ({ email: `${key}@x`, call });
 
   async function timedOutPut() {
-    const machine = Object.assign(new LocalMachine(), { version: 1 });
+    const machine = new LocalMachine();
     const [host, { db, end }] = [await machine.open(), await machine.open()];
     const people = await machine.settled(definePeople(db));
     await people.index('email', { fields: ['email'], unique: true });

@@ -7,7 +7,7 @@ import type { RowEntry } from '../../../base/arguments/types.js';
 import { EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import { pooledCopy } from '../../../base/bytes/pooled-bytes.js';
 import { TransactionTooLargeError } from '../../../base/errors.js';
-import { containsKey, type EncodedRange } from '../../../base/key-range.js';
+import { containsKey } from '../../../base/key-range.js';
 import { BATCH_BYTES_MAX, SEQ_MAX } from '../../../base/limits.js';
 import { type BatchOperation, expiryAt, type PendingGroups } from '../../../engine/batch.js';
 import { KIND_DELETE, KIND_PUT, NO_EXPIRY } from '../../../engine/entry.js';
@@ -30,19 +30,12 @@ const OPERATION_BYTES = 600;
 /** The reads are synchronous, and do not see the writes, which this object only collects. */
 export class QueueRows implements RowAccess {
   readonly operations: BatchOperation[] = [];
-  /** If a caller sets this, it collects the keys of all lookups. */
-  keysRead: Uint8Array[] | undefined = undefined;
-  /** The ranges of `visitRange`. */
-  rangesRead: EncodedRange[] | undefined = undefined;
   readonly #parts: DbParts;
   readonly #pending: PendingGroups<WriteGroup>;
   readonly #nowMs: number;
-  readonly #seqMax: number;
   #bytes = 0;
 
-  /** A member passes its visible sequence number as `seqMax`, because its memtables may have later entries. */
-  constructor(parts: DbParts, pending: PendingGroups<WriteGroup>, nowMs: number, seqMax = SEQ_MAX) {
-    this.#seqMax = seqMax;
+  constructor(parts: DbParts, pending: PendingGroups<WriteGroup>, nowMs: number) {
     this.#parts = parts;
     this.#pending = pending;
     this.#nowMs = nowMs;
@@ -80,7 +73,6 @@ export class QueueRows implements RowAccess {
   }
 
   visitRange(range: ByteRange, visit: (key: Uint8Array, value: Uint8Array) => void): void {
-    (this.rangesRead ??= []).push(rangeToClear(range));
     this.#visit(range, visit);
     const bounds = keyRangeOf(range);
     for (const { kind, key, value } of this.operations) {
@@ -93,7 +85,7 @@ export class QueueRows implements RowAccess {
     // A group that has been written can only fail with the whole queue.
     this.#pending.writeOpen();
     const open = this.#pending.open();
-    const at = { state: parts.state() as ReadState, seq: this.#seqMax, nowMs: this.#nowMs };
+    const at = { state: parts.state() as ReadState, seq: SEQ_MAX, nowMs: this.#nowMs };
     visitRows(parts, at, range, (key, value) => {
       parts.key.encode(FAMILY_DEFAULT, key);
       if (findPending(open, parts.key) === undefined) visit(key, value);
@@ -104,12 +96,8 @@ export class QueueRows implements RowAccess {
     }
   }
 
-  /**
-   * Evaluates the conditions and updates of plain operations. A member leaves that to its owner. @throws the errors of
-   * `resolveBatch`
-   */
+  /** Evaluates the conditions and updates of plain operations. @throws the errors of `resolveBatch` */
   resolve(operations: readonly BatchOperation[]): readonly BatchOperation[] {
-    if (this.#seqMax !== SEQ_MAX) return operations;
     return resolveBatch(this.#parts, operations, this.#pending, this.#nowMs);
   }
 
@@ -127,9 +115,8 @@ export class QueueRows implements RowAccess {
 
   #read(key: Uint8Array, mayCache: boolean): RowEntry | undefined {
     const parts = this.#parts;
-    this.keysRead?.push(key);
     parts.key.encode(FAMILY_DEFAULT, key);
-    return rowInQueue(parts, this.#pending, this.#seqMax, this.#nowMs, mayCache);
+    return rowInQueue(parts, this.#pending, this.#nowMs, mayCache);
   }
 
   #add(kind: number, key: Uint8Array, value: Uint8Array, expiry: Expiry | undefined): void {

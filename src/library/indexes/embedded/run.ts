@@ -60,10 +60,6 @@ export class Run implements DerivedBatch<WriteGroup> {
     this.calls = calls;
   }
 
-  derive(pending: PendingGroups<WriteGroup>, nowMs: number): BatchOperation[] {
-    return this.deriveFrom(new QueueRows(this.parts, pending, nowMs));
-  }
-
   refusePuts(error: Error): boolean {
     if (this.#noSpace !== undefined) return false;
     this.#noSpace = error;
@@ -71,7 +67,8 @@ export class Run implements DerivedBatch<WriteGroup> {
   }
 
   /** Returns the operations in the order of the calls. */
-  deriveFrom(rows: QueueRows): BatchOperation[] {
+  derive(pending: PendingGroups<WriteGroup>, nowMs: number): BatchOperation[] {
+    const rows = new QueueRows(this.parts, pending, nowMs);
     if (this.isAtomic) return this.#deriveAtomically(rows);
     const { calls } = this;
     const refusals: Refusals = (this.refusals = []);

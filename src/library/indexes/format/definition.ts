@@ -9,10 +9,7 @@ import type { IndexState } from '../types.js';
 import { faultOfKind, type IndexKind, isOrdinary, isSameKind, KIND_OPTIONS } from './index-kinds.js';
 
 export const DEFINITION_FORMAT = 1;
-/**
- * The format while any index is not ordinary. Release 0.7.0 refuses it, whereas in format 1 it would ignore the options
- * of that index.
- */
+/** The format while any index is not ordinary. */
 const KINDS_FORMAT = 2;
 /** All properties that a definition and an index may have in format 2. */
 const PROPERTIES = 'format keyEncoding valueEncoding generation nextId indexes garbage failedIds isAdopting'.split(' ');
@@ -43,8 +40,7 @@ export interface StoredIndex extends IndexShape {
   readonly previousId?: number | undefined;
   /**
    * Equals `id` if this rebuild began from a healthy index, so that the entries of `previousId` are complete. It is no
-   * boolean, because release 0.7.0 copies unknown fields when it marks an index and rebuilds it. That rebuild takes a
-   * new id, which voids this field.
+   * boolean, because a definition that 0.7.0 has marked and rebuilt keeps this field beside a new id, which voids it.
    */
   readonly healthyRebuildId?: number | undefined;
 }
@@ -52,8 +48,8 @@ export interface StoredIndex extends IndexShape {
 export interface Definition extends Encodings {
   readonly format: number;
   /**
-   * A random number that tells this definition from a dropped one, whose index ids it uses again. Release 0.7.0 only
-   * preserves it.
+   * A random number that tells this definition from a dropped one, whose index ids it uses again. Definitions that
+   * 0.7.0 has created lack it.
    */
   readonly generation?: number | undefined;
   readonly nextId: number;

@@ -27,7 +27,7 @@ export interface Position {
   /** The encoded key of the last indexed row, in Base64. */
   readonly after: string;
   readonly rows: number;
-  /** The encoded key at which the backfill ends, in Base64. A step of release 0.7.0 drops it. */
+  /** The encoded key at which the backfill ends, in Base64. Positions that 0.7.0 has stored lack it. */
   readonly end?: string | undefined;
   /** The value of `rows` after the latest step of the call of `rebuild` that has taken this id for a healthy index. */
   readonly rebuilt?: number | undefined;

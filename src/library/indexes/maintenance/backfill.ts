@@ -282,11 +282,9 @@ export async function rebuild(keys: CollectionKeys, name: string | undefined, op
     const garbage = [...definition.garbage];
     const indexes = definition.indexes.map((index): StoredIndex => {
       if (!isSelected(index)) return index;
-      const [id, readableId] = [nextId++, readableIdOf(index)];
-      // Writers of release 0.7.0 check only entries, so even incomplete unique ones are kept.
-      const previousId = readableId ?? (index.unique ? (index.previousId ?? index.id) : undefined);
+      const [id, previousId] = [nextId++, readableIdOf(index)];
       garbage.push(...idsOf(index).filter((old) => old !== previousId));
-      const healthyRebuildId = readableId === undefined ? undefined : id;
+      const healthyRebuildId = previousId === undefined ? undefined : id;
       return { ...index, id, state: 'rebuilding', previousId, healthyRebuildId };
     });
     return { ...definition, nextId, indexes, garbage };

@@ -6,7 +6,8 @@
 
 import type { ByteReader } from '../../../base/bytes/byte-reader.js';
 import type { Env, MemberSite, Timer } from '../../../base/env.js';
-import { errorFromPlain, IoError } from '../../../base/errors.js';
+import { hasCode, errorFromPlain, IoError } from '../../../base/errors.js';
+import { VERSIONS } from '../../../base/features.js';
 import type { OwnerNotice, OwnerThread } from '../../../base/member-site.js';
 import { backoffMs } from '../../../base/time/backoff.js';
 import { Channel, FRAME_BYTES_MAX } from '../channel.js';
@@ -19,8 +20,7 @@ import {
   KIND_REFUSAL,
   KIND_WELCOME,
   readFailure,
-  VERSION_MAX,
-  VERSION_MIN,
+  UPGRADE_HINT,
   violation,
   WELCOME,
   type Welcome,
@@ -154,8 +154,8 @@ export class OwnerLink {
     this.#isDialing = false;
     this.#channel = channel;
     const writer = channel.begin(KIND_HELLO);
-    writer.varint(VERSION_MIN);
-    writer.varint(VERSION_MAX);
+    writer.varint(VERSIONS.member.oldest);
+    writer.varint(VERSIONS.member.newest);
     HELLO.write(writer, this.#hello);
     if (this.#isClosed) channel.close();
     return channel;
@@ -168,7 +168,7 @@ export class OwnerLink {
   }
 
   #onWelcome(kind: number, reader: ByteReader): void {
-    if (kind === KIND_REFUSAL) throw readFailure(reader);
+    if (kind === KIND_REFUSAL) throw refusalOf(reader);
     const welcome = WELCOME.read(reader);
     if (kind !== KIND_WELCOME || !reader.ok) throw violation('a malformed welcome');
     if (welcome.host !== this.#hello.member) this.#thread?.stop();
@@ -241,4 +241,10 @@ export class OwnerLink {
     else if (error === undefined) this.#dial();
     else if (!this.#isWelcomed) this.#competeAtMs = this.#env.clock.monotonicMs() + this.#fail(error);
   }
+}
+
+/** An owner that is too old for this member gives no upgrade step with its refusal. */
+function refusalOf(reader: ByteReader): Error {
+  const error = readFailure(reader);
+  return hasCode(error, 'NOKV_FORMAT') ? Object.assign(error, { hint: UPGRADE_HINT }) : error;
 }

@@ -15,7 +15,6 @@ import { unlessAborted } from '../../../base/time/aborted.js';
 import { newIdentity } from '../../../engine/files/unique-identity.js';
 import type { DbParts } from '../../../engine/parts.js';
 import type { LogReply } from '../log-calls.js';
-import { VERSION_LOGGED_USERS } from '../protocol.js';
 import type { RequestWriter } from './request-writer.js';
 import type { Priority } from './requests.js';
 
@@ -92,7 +91,7 @@ export class RemoteSource implements OpenSource {
     this.latestMs = latestMs;
     this.workdirFormat = workdirFormat;
     this.#keep();
-    return { reportsUsers: this.#writer.version >= VERSION_LOGGED_USERS, ...batch };
+    return { reportsUsers: true, ...batch };
   }
 
   /** A failure needs no report, because the next read fails in the same way. */

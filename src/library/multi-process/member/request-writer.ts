@@ -40,7 +40,6 @@ import {
   violation,
 } from '../protocol.js';
 import { decodeRefusals, operationsOf, writeCalls } from '../runs.js';
-import { type Attempt, emulateRun } from './older-owner.js';
 import { type Priority, Request, type Requests, resultOf } from './requests.js';
 import { GrantedTurns } from './turns.js';
 
@@ -90,11 +89,6 @@ export class RequestWriter implements RemoteWriter, RunSender {
     this.#requests = requests;
     this.turnBudget = new TurnBudget(env.clock, EMPTY_CALLS_PER_TURN);
     this.turns = new GrantedTurns(env, requests);
-  }
-
-  /** The protocol version that the member has agreed on with the latest owner. */
-  get version(): number {
-    return this.#requests.version;
   }
 
   write(
@@ -192,12 +186,6 @@ export class RequestWriter implements RemoteWriter, RunSender {
     const request = this.#endWrite(operations, flagOf(durability) | FLAG_RUN | (isAtomic ? FLAG_ATOMIC : 0));
     request.weight = operations.length * RUN_ROW_WEIGHT;
     request.exemptBytes = body.length - waitingBytes;
-    request.emulate = () =>
-      emulateRun(parts, request, collections, {
-        commit: (attempt) => this.#addAttempt(attempt, durability),
-        release: (turn) => this.turns.sendRelease(turn),
-        sync: () => this.call('sync', undefined, 'urgent'),
-      });
     return this.#add(request).promise.then(() => {
       const refusals = decodeRefusals(request.value);
       for (const refusal of refusals) {
@@ -205,17 +193,6 @@ export class RequestWriter implements RemoteWriter, RunSender {
       }
       return refusals;
     });
-  }
-
-  #addAttempt({ operations, sinceSeq, sets, turn, leaseMs }: Attempt, durability: WriteDurability): Request {
-    mustFit(operations.length + itemsOf(sets));
-    const body = this.#begin(operations);
-    for (const number of [turn, sinceSeq, leaseMs]) body.varint(number);
-    writeKeySets(body, sets);
-    const flags = flagOf(durability) | FLAG_URGENT | FLAG_VALIDATED | FLAG_MAY_RETRY;
-    const request = this.#endWrite(operations, flags);
-    request.isStandIn = true;
-    return this.#add(request);
   }
 
   async commit({ operations, durability, sinceSeq, footprint, reservation, ticket }: RemoteCommit): Promise<number> {
@@ -298,7 +275,7 @@ export class RequestWriter implements RemoteWriter, RunSender {
   /** Resolves when the writes that the owner has published so far are as durable as they have asked to be. */
   async untilSynced(): Promise<void> {
     const request = new Request(KIND_CALL, 'urgent');
-    // An older owner may take over, and its `sync` has the same result.
+    // An owner of 0.10.0 may take over, and its `sync` has the same result.
     const sync = this.#begin([]);
     sync.text('sync' satisfies CallName);
     request.olderBody = sync.copy();
@@ -407,9 +384,9 @@ function keySetsOf({ writes, reads }: Footprint): KeySets<string> {
 }
 
 /**
- * A commit that has lost a read despite its turn may have lost to an older turn, so its retry also waits for the keys
- * that it only reads. Unrelated transactions must not take turns, so the guard rows stay out, and so do all reads after
- * any other kind of conflict.
+ * A commit that has lost a read despite its turn may have lost to a slow older turn, so its retry also waits for the
+ * keys that it only reads. Unrelated transactions must not take turns, so the guard rows stay out, and so do all reads
+ * after any other kind of conflict.
  */
 function contendedKeysOf({ written, read }: KeySets<string>, hadTurn: boolean, error: unknown): readonly string[] {
   const rivalled = hadTurn && hasLostRead(error) ? read.filter((text) => !isGuardText(text)) : [];

@@ -23,15 +23,13 @@
  *
  * The absence of a receipt is proof, because no write overwrites a receipt that is still needed: a slot is reused only
  * after the response, or after `connect` has read all receipts. An abandoned write is never sent again.
- *
- * An owner of an older protocol does not know runs (the batches of defined collections). The member then emulates a run
- * by other requests. The run waits for all earlier changes, and later ordered requests wait for the run.
  */
 
 import { ByteReader } from '../../../base/bytes/byte-reader.js';
 import { EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import type { Clock } from '../../../base/env.js';
 import { BusyError, NokvError, type Outcome } from '../../../base/errors.js';
+import { hasFeature } from '../../../base/features.js';
 import { Fifo } from '../../../base/fifo.js';
 import { GIB, MIB } from '../../../base/limits.js';
 import { RunningCalls } from '../../../base/running-calls.js';
@@ -46,8 +44,6 @@ import {
   SILENCE_MS_MAX,
   SLOTS_MAX,
   type StoredReceipt,
-  VERSION_RUNS,
-  VERSION_UNSYNCED_READS,
 } from '../protocol.js';
 import { PROOF_MS, readReceipt } from '../receipts.js';
 import type { KeepAlive } from './keep-alive.js';
@@ -74,7 +70,7 @@ export class Request {
   call = '';
   /** The message without its kind, id, slot and flags. */
   body: Uint8Array = EMPTY_BYTES;
-  /** Replaces the body for an owner that is older than VERSION_UNSYNCED_READS. */
+  /** Replaces the body for an owner without the feature `unsyncedReads`. */
   olderBody: Uint8Array | undefined = undefined;
   /** If true, `close` waits for the response. */
   delaysClose: boolean;
@@ -84,10 +80,6 @@ export class Request {
   weight = 0;
   /** The part of the body that does not count towards the limit on the backlog. */
   exemptBytes = 0;
-  /** Writes a run by other requests, if the owner does not know runs. It resolves to the result of this request. */
-  emulate: (() => Promise<Uint8Array>) | undefined = undefined;
-  /** True for a request that `emulate` makes. It bypasses the unsent requests, because those wait for the emulation. */
-  isStandIn = false;
   id = 0;
   slot = 0;
   /** The wall time at which the request was first sent, or 0. */
@@ -137,16 +129,6 @@ export class Requests {
   readonly #freeSlots: number[] = [];
   #slots = 0;
   #lastId = 0;
-  /**
-   * The id of the run that is being emulated. Later ordered requests wait for it, but a takeover must send the earlier
-   * ones again.
-   */
-  #emulatedId = Infinity;
-  /**
-   * Later ordered requests wait until this write is no longer open. Its timeout does not end the wait, because it may
-   * still apply.
-   */
-  #barrierId = 0;
   #inFlight = 0;
   #bytesInFlight = 0;
   #backlogBytes = 0;
@@ -171,7 +153,6 @@ export class Requests {
     request.id = ++this.#lastId;
     request.madeAtMs = this.#waitedMs;
     this.#open.set(request.id, request);
-    if (request.isStandIn) this.#barrierId = request.id;
     if (request.kind === KIND_WRITE && (request.flags & FLAG_VALIDATED) === 0) {
       request.onSettled = this.plainWrites.begin();
     }
@@ -190,10 +171,7 @@ export class Requests {
   #enqueue(request: Request): void {
     if (request.isDeferred) return;
     // The ordered writes must always find slots, so surplus urgent writes wait in line with them.
-    const hasSlot =
-      request.kind !== KIND_WRITE ||
-      request.isStandIn ||
-      this.#slots - this.#freeSlots.length < SLOTS_MAX - WINDOW_REQUESTS;
+    const hasSlot = request.kind !== KIND_WRITE || this.#slots - this.#freeSlots.length < SLOTS_MAX - WINDOW_REQUESTS;
     if (request.priority === 'ordered' || !hasSlot) this.#unsent.push(request);
     else if (this.channel !== undefined) this.#send(this.channel, request);
   }
@@ -202,42 +180,11 @@ export class Requests {
     const { channel } = this;
     if (channel === undefined) return;
     for (let next = this.#unsent.first; next !== undefined; next = this.#unsent.first) {
-      if (next.id >= this.#emulatedId) return;
-      if (next.id > this.#barrierId && this.#open.has(this.#barrierId)) return;
       if (this.#inFlight >= WINDOW_REQUESTS || this.#bytesInFlight >= WINDOW_BYTES) return;
       if (this.#slots - this.#freeSlots.length >= SLOTS_MAX) return;
-      const emulate = next.isSettled || this.version >= VERSION_RUNS ? undefined : next.emulate;
-      if (emulate !== undefined) {
-        this.#barrierId = this.#lastChangeBefore(next.id);
-        if (this.#barrierId !== 0) return;
-      }
       this.#unsent.shift();
-      if (emulate !== undefined) void this.#emulate(next, emulate);
-      else if (!next.isSettled) this.#send(channel, next);
+      if (!next.isSettled) this.#send(channel, next);
     }
-  }
-
-  /** Returns the id of the last open request before `id` that changes rows, or 0. */
-  #lastChangeBefore(id: number): number {
-    let last = 0;
-    for (const request of this.#open.values()) {
-      if (request.id >= id) break;
-      if (request.changesRows) last = request.id;
-    }
-    return last;
-  }
-
-  async #emulate({ id }: Request, emulate: () => Promise<Uint8Array>): Promise<void> {
-    this.#emulatedId = id;
-    // The emulation adds requests, so it must not start inside the call that adds or removes another one.
-    await Promise.resolve();
-    try {
-      this.succeed(id, 0, await emulate());
-    } catch (error) {
-      this.fail(id, error);
-    }
-    this.#emulatedId = Infinity;
-    this.#sendOrdered();
   }
 
   #send(channel: Channel, request: Request): void {
@@ -245,15 +192,16 @@ export class Requests {
     const isBusy = this.#inFlight > 0 || channel.isBusy;
     const mayWait = isBusy && request.priority === 'ordered' && !this.#isExiting;
     const writer = mayWait ? channel.gather(request.kind, this.#clock) : channel.begin(request.kind);
+    const hasUnsyncedReads = hasFeature('member', this.version, 'unsyncedReads');
     writer.varint(request.id);
     if (request.kind === KIND_WRITE) {
       request.slot = this.#freeSlots.pop() ?? this.#slots++;
       writer.varint(request.slot);
-      const mustSync = request.flags & FLAG_DEFERRED && this.version < VERSION_UNSYNCED_READS;
+      const mustSync = request.flags & FLAG_DEFERRED && !hasUnsyncedReads;
       writer.u8(mustSync ? (request.flags & ~FLAG_DEFERRED) | FLAG_DISK : request.flags);
     }
     if (request.changesRows) request.sentMs ||= this.#clock.nowMs();
-    writer.raw(this.version < VERSION_UNSYNCED_READS ? (request.olderBody ?? request.body) : request.body);
+    writer.raw(hasUnsyncedReads ? request.body : (request.olderBody ?? request.body));
     request.isInFlight = true;
     if (request.priority !== 'ordered') return;
     this.#inFlight++;

@@ -52,11 +52,11 @@ export class GrantedTurns {
   }
 
   release(reservation: Reservation): void {
-    this.sendRelease(this.take(reservation));
+    this.#sendRelease(this.take(reservation));
   }
 
   /** A later owner does not know the turn, and ignores the message. */
-  sendRelease(id: number): void {
+  #sendRelease(id: number): void {
     if (id !== 0) this.#requests.channel?.begin(KIND_RELEASE).varint(id);
   }
 
@@ -83,7 +83,7 @@ export class GrantedTurns {
       if (!isCurrent() || turn.hasYielded) return;
       turn.hasYielded = turn.isBlocking && reservation.yieldsToOwnWrite(clock.monotonicMs() - sinceMs);
       if (turn.hasYielded) {
-        this.sendRelease(turn.id);
+        this.#sendRelease(turn.id);
         this.places.leave(reservation);
       } else {
         timer = clock.setTimer(GRACE_MS, check);

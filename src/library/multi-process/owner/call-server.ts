@@ -13,7 +13,7 @@ import {
   type Pulled,
   type ResultOf,
 } from '../calls.js';
-import { KIND_PROGRESS, VERSION_PROGRESS, violation, WATCHES_MAX } from '../protocol.js';
+import { KIND_PROGRESS, violation, WATCHES_MAX } from '../protocol.js';
 import type { OpenRequest, ConnectedMember } from './connected-member.js';
 import { Feed } from './feed.js';
 import type { IngestServer } from './ingest-server.js';
@@ -112,7 +112,7 @@ export class CallServer {
     let token: string | undefined;
     this.#feeds.forEach((feed, id) => {
       feed.resume();
-      if (this.#member.version < VERSION_PROGRESS || !feed.isIdle) feed.sendToken();
+      if (!feed.isIdle) feed.sendToken();
       else if ((token ??= feed.token) !== undefined && feed.advance(token)) watches.push(id);
     });
     if (token !== undefined && watches.length > 0) PROGRESS.write(channel.begin(KIND_PROGRESS), { token, watches });

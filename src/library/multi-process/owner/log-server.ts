@@ -6,12 +6,11 @@
 
 import type { ChangeBatch } from '../../../backup/log/change-source.js';
 import { alreadyFollowed, DatabaseSource } from '../../../backup/log/database-source.js';
-import { withoutUsers } from '../../../backup/log/logged-users.js';
 import { ClosedError, NokvError } from '../../../base/errors.js';
 import { MIB } from '../../../base/limits.js';
 import type { DbParts } from '../../../engine/parts.js';
 import type { LogRead, LogReply, LogStart } from '../log-calls.js';
-import { VERSION_LOGGED_USERS, violation } from '../protocol.js';
+import { violation } from '../protocol.js';
 import type { ConnectedMember } from './connected-member.js';
 
 /** A batch ends at this size, so that the other members' writes do not wait long. */
@@ -80,8 +79,7 @@ export class LogServer {
         await this.start(member, request);
       }
       if (request.stored !== undefined) source.stored(request.stored);
-      const batch = await source.next();
-      return replyOf(source, member.version < VERSION_LOGGED_USERS ? forOlderMember(batch) : batch);
+      return replyOf(source, await source.next());
     } finally {
       claim.isReading = false;
     }
@@ -111,14 +109,6 @@ export class LogServer {
 
 function replyOf({ latestMs, workdirFormat }: DatabaseSource, batch: ChangeBatch): LogReply {
   return { batch: { unknown: undefined, ...batch }, latestMs, workdirFormat };
-}
-
-/** An older member would store the users among the ordinary changes, which a restore also writes to a cluster. */
-function forOlderMember(batch: ChangeBatch): ChangeBatch {
-  const transactions = batch.transactions
-    .map((one) => ({ ...one, changes: withoutUsers(one.changes) }))
-    .filter(({ changes }) => changes.length > 0);
-  return { ...batch, transactions };
 }
 
 /** The follower then resumes from what the target has, as after any error. */

@@ -8,6 +8,7 @@ import type { ByteReader } from '../../../base/bytes/byte-reader.js';
 import { keyError } from '../../../base/encryption-keys/key-errors.js';
 import type { Connection, ConnectionHandler, OwnerSite, Timer } from '../../../base/env.js';
 import { errorToPlain, FormatError } from '../../../base/errors.js';
+import { VERSIONS } from '../../../base/features.js';
 import { KIB } from '../../../base/limits.js';
 import { OWNER_SOCKET_NAME } from '../../../base/member-site.js';
 import type { Db } from '../../../engine/db.js';
@@ -29,8 +30,7 @@ import {
   KIND_WRITE,
   optionText,
   type StoredReceipt,
-  VERSION_MAX,
-  VERSION_MIN,
+  UPGRADE_HINT,
   violation,
   WELCOME,
   writeFailure,
@@ -57,7 +57,7 @@ interface Joined {
 
 export class MemberServer {
   /** The newest protocol version that this owner offers. */
-  versionMax = VERSION_MAX;
+  versionMax: number = VERSIONS.member.newest;
   readonly #db: Db;
   readonly #site: OwnerSite;
   readonly #host: string;
@@ -137,7 +137,7 @@ export class MemberServer {
     const [min, max] = [reader.read(), reader.read()];
     if (kind !== KIND_HELLO || !reader.ok) throw violation('a malformed greeting');
     const version = Math.min(max, this.versionMax);
-    if (version < Math.max(min, VERSION_MIN)) {
+    if (version < Math.max(min, VERSIONS.member.oldest)) {
       this.#refuse(channel, otherVersion(this.#db, min, max));
       return undefined;
     }
@@ -314,9 +314,7 @@ export class MemberServer {
 function otherVersion({ workdir, parts }: Db, min: number, max: number): FormatError {
   const message = `Cannot join ${workdir}: its owner, process ${parts.env.host.pid}, runs an incompatible release of nokv`;
   const file = parts.env.fs.join(workdir, OWNER_SOCKET_NAME);
-  return new FormatError(message, {
-    file,
-    found: `${VERSION_MIN} to ${VERSION_MAX}`,
-    supported: `${min} to ${max}`,
-  });
+  const { oldest, newest } = VERSIONS.member;
+  const error = new FormatError(message, { file, found: `${oldest} to ${newest}`, supported: `${min} to ${max}` });
+  return Object.assign(error, { hint: UPGRADE_HINT });
 }

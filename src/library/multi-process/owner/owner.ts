@@ -5,12 +5,12 @@
 
 import type { Env, FsFile, Listener, OwnerSite } from '../../../base/env.js';
 import { errorToPlain, LockedError } from '../../../base/errors.js';
+import { VERSIONS } from '../../../base/features.js';
 import type { OwnerNotice, OwnerStart } from '../../../base/member-site.js';
 import { runAll } from '../../../base/run-all.js';
 import { aborted, sleepUntilAborted, unlessAborted } from '../../../base/time/aborted.js';
 import { type Db, openDb } from '../../../engine/db.js';
 import { withOwnerKeys } from '../owner-keys.js';
-import { VERSION_MAX } from '../protocol.js';
 import { MemberServer } from './member-server.js';
 import { Publisher } from './publisher.js';
 
@@ -19,7 +19,7 @@ const LOCK_POLL_MS = 20;
 /**
  * Competes for the workdir, and serves its members until `stop` aborts or the owner retires. The caller sends the
  * notice `ended`, and must keep the thread alive until then. The simulator lowers `versionMax` to imitate the owner of
- * an earlier release.
+ * the previous release.
  * @throws (rejects) the errors of `open` and `Db.close`
  */
 export async function runOwner(
@@ -28,7 +28,7 @@ export async function runOwner(
   start: OwnerStart,
   notify: (notice: OwnerNotice) => void,
   stop: AbortSignal,
-  versionMax = VERSION_MAX,
+  versionMax: number = VERSIONS.member.newest,
 ): Promise<void> {
   const db = await compete(withOwnerKeys(env, start), start, notify, stop);
   if (db === undefined) return;

@@ -5,8 +5,8 @@
  *
  * A turn is only advice, and every commit is validated as usual. These rules keep the writes moving:
  *
- * - A turn ends with its lease, because its member may be stopped. The waiting turns of that member then go to the end
- *   of their lines.
+ * - A turn ends with its lease, because its member may be stopped. A member has at most one place in a line
+ *   (member/places.ts), so it then stalls a key for one lease.
  * - A write waits only for the turns that had begun when it first had to wait, and it runs before the next turn begins.
  * - A commit with a turn waits only for older turns, so no cycle of waits can form.
  * - An older turn can therefore change what a younger one reads. The younger turn is granted to its member only after
@@ -110,8 +110,6 @@ export class TurnTable {
   readonly #current = new Set<Turn>();
   /** The current turns that have not been granted, each with the rivals that it still waits for. */
   readonly #rivals = new Map<Turn, Set<Turn>>();
-  /** For each member, the age of the lines when one of its leases last expired. */
-  readonly #expiredAt = new WeakMap<ConnectedMember, number>();
   readonly #key = new KeyBuffer();
   /** The age of the next turn that begins. */
   nextAge = 1;
@@ -137,11 +135,8 @@ export class TurnTable {
 
   #begin(turn: Turn): void {
     const { member, place } = turn;
-    // A member of release 0.7.0 has a place for each waiting transaction. If it is stopped, each of them takes a whole
-    // lease.
-    if (member.isClosed || place.age < (this.#expiredAt.get(member) ?? 0)) {
+    if (member.isClosed) {
       this.#lines.release(place);
-      if (!member.isClosed) this.#join(turn);
       return;
     }
     const rivals = [...this.#current].filter((older) => turn.dependsOn(older));
@@ -159,10 +154,7 @@ export class TurnTable {
   #grant(turn: Turn): void {
     this.#rivals.delete(turn);
     turn.timer?.cancel();
-    turn.timer = this.#clock.setTimer(turn.leaseMs, () => {
-      this.#expiredAt.set(turn.member, this.#lines.nextAge());
-      this.end(turn);
-    });
+    turn.timer = this.#clock.setTimer(turn.leaseMs, () => this.end(turn));
     if (!turn.member.isClosed) turn.onGrant();
   }
 

@@ -9,6 +9,7 @@ import type { ByteReader } from '../../../base/bytes/byte-reader.js';
 import { ByteWriter } from '../../../base/bytes/byte-writer.js';
 import { EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import { ClosedError } from '../../../base/errors.js';
+import { hasFeature } from '../../../base/features.js';
 import { isNumberUpdate } from '../../../base/rows/row-update.js';
 import { NUMBER_BYTES_MAX } from '../../../base/rows/stored-number.js';
 import {
@@ -43,8 +44,6 @@ import {
   KIND_VISIBLE,
   REQUEST_ITEMS_MAX,
   SLOTS_MAX,
-  VERSION_RUNS,
-  VERSION_UNSYNCED_READS,
   violation,
   writeFailure,
 } from '../protocol.js';
@@ -133,7 +132,7 @@ export class Writes {
     respond: () => void,
   ): void {
     const { queue } = this;
-    const needsSync = !isForRetry || member.version < VERSION_UNSYNCED_READS;
+    const needsSync = !isForRetry || !hasFeature('member', member.version, 'unsyncedReads');
     if ((needsSync ? queue.syncedSeq : queue.visibleSeq) === queue.lastSeq && queue.waiting === 0) {
       respond();
     } else {
@@ -185,13 +184,8 @@ class Write implements Step, BatchGuard<WriteGroup> {
     const run = this.#flags & FLAG_RUN ? readRun(reader, writes.collections.of, isAtomic) : undefined;
     this.#run = run && new Run(writes.parts, run.calls, isAtomic);
     this.#operations = run?.operations ?? readOperations(reader, REQUEST_ITEMS_MAX - keys);
-    if (
-      (run !== undefined || isAtomic) &&
-      ((this.#flags & ~(FLAG_DISK | FLAG_ATOMIC)) !== FLAG_RUN || member.version < VERSION_RUNS)
-    ) {
-      reader.ok = false;
-    }
-    if (this.#flags & FLAG_DEFERRED && member.version < VERSION_UNSYNCED_READS) reader.ok = false;
+    if ((run !== undefined || isAtomic) && (this.#flags & ~(FLAG_DISK | FLAG_ATOMIC)) !== FLAG_RUN) reader.ok = false;
+    if (this.#flags & FLAG_DEFERRED && !hasFeature('member', member.version, 'unsyncedReads')) reader.ok = false;
     if (!reader.ok || this.#slot >= SLOTS_MAX) throw violation('a malformed write');
     this.#writes = writes;
     this.#member = member;
@@ -345,7 +339,7 @@ class Write implements Step, BatchGuard<WriteGroup> {
   /** Lets the transactions that wait behind this commit inside its member run, so that they can share its sync. */
   async #reportVisible(): Promise<void> {
     const { channel, version } = this.#member;
-    if (version < VERSION_UNSYNCED_READS) return;
+    if (!hasFeature('member', version, 'unsyncedReads')) return;
     await this.#writes.queue.pending.open()?.untilVisible();
     channel.begin(KIND_VISIBLE).varint(this.#openRequest.id);
   }

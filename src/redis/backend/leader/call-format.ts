@@ -15,9 +15,7 @@ export type ScriptValue = readonly [sha: string, source: Uint8Array, flags: read
 /** A key of WATCH, with the two numbers of its stamp. */
 export type WatchValue = readonly [key: Uint8Array, since: number, expiresAt: number];
 
-/**
- * After the cluster time `deadlineMs`, the leader abandons the program. Stores of release 70023639 ignore that field.
- */
+/** After the cluster time `deadlineMs`, the leader abandons the program. */
 export type LaneItem =
   | readonly [program: Reply]
   | readonly [program: Reply, watches: readonly WatchValue[]]

@@ -9,12 +9,12 @@
 
 import type { Connection, Env, MemberSite, Net, OwnerSite } from '../../../base/env.js';
 import { errorToPlain, NokvError } from '../../../base/errors.js';
+import { VERSIONS } from '../../../base/features.js';
 import { HEAD_NAME, type OwnerNotice, type OwnerStart, type OwnerThread } from '../../../base/member-site.js';
 import type { Prng } from '../../../base/prng.js';
 import { startJob } from '../../../engine/jobs.js';
 import { NodeAsyncContext } from '../../../env/node-async-context.js';
 import { runOwner } from '../../../library/multi-process/owner/owner.js';
-import { VERSION_MAX, VERSION_MIN } from '../../../library/multi-process/protocol.js';
 import type { CrashPolicy } from '../env/mem-crash.js';
 import { MemFs, type SimPlatform } from '../env/mem-fs.js';
 import { ProcessFs, type SyncStalls } from '../env/process-fs.js';
@@ -52,7 +52,7 @@ export interface Program extends Thread {
 }
 
 export class SharedMachine implements NetHost {
-  /** The protocol version of the owners that start from now on. By default, some of them imitate an older release. */
+  /** The protocol version of the owners that start from now on. By default, some imitate the previous release. */
   ownerVersion: number | undefined = undefined;
   readonly address = '10.0.9.1';
   readonly isUp = true;
@@ -205,7 +205,8 @@ export class SharedMachine implements NetHost {
     const stopping = new AbortController();
     process.post(this.#random.below(START_US_MAX), EVENT_KINDS.timer, () => {
       const site = this.#ownerSite(thread, start.workdir);
-      const version = this.ownerVersion ?? (this.#random.chance(1, 4) ? VERSION_MIN : VERSION_MAX);
+      const version =
+        this.ownerVersion ?? (this.#random.chance(1, 4) ? VERSIONS.member.oldest : VERSIONS.member.newest);
       runOwner(env, site, start, notify, stopping.signal, version).then(
         () => end(undefined),
         (error: unknown) => {
