@@ -5,7 +5,7 @@
  *
  *   slot number = chunk * slotsPerChunk + index;  bytes at chunks[chunk][index * slot size]
  *
- * A lookup needs no hashing: every table owns an Int32Array from block to slot (BlockOwner.slots), which the cache
+ * A lookup needs no hashing: every table owns an Int32Array from block to slot (CachedTable.slots), which the cache
  * clears on eviction.
  *
  * Each size class evicts by S3-FIFO (Yang et al., "FIFO queues are all you need for cache eviction", SOSP 2023). New
@@ -37,8 +37,8 @@ import { assert, INVARIANTS } from '../../base/assert.js';
 import { viewOf } from '../../base/bytes/codec.js';
 import type { Memory } from '../../base/env.js';
 import { KIB, MIB } from '../../base/limits.js';
-import type { BlockOwner } from './block-owner.js';
 import { BufferPool } from './buffer-pool.js';
+import type { CachedTable } from './cached-table.js';
 import { ChunkSource, FIRST_CHUNKS } from './chunk-source.js';
 import { fingerprint, GhostList } from './ghost-list.js';
 import { Residency, type ResidencyStats } from './residency.js';
@@ -142,8 +142,8 @@ export class BlockCache implements ChunkLender {
    * full size.
    */
   #state: Uint8Array = new Uint8Array(0);
-  /** Block owner's id. */
-  #owner: Uint32Array = new Uint32Array(0);
+  /** The id of the block's table. */
+  #cachedTable: Uint32Array = new Uint32Array(0);
   /** Block number. */
   #item: Uint32Array;
   #length: Uint32Array;
@@ -158,7 +158,7 @@ export class BlockCache implements ChunkLender {
   #missed = 0;
   #missedBytes = 0;
   readonly #preference: RowPreference;
-  readonly #owners: (BlockOwner | undefined)[] = [];
+  readonly #cachedTables: (CachedTable | undefined)[] = [];
   readonly #freeIds: number[] = [];
   /** Per level class. */
   readonly #hits = new Float64Array(2);
@@ -191,8 +191,8 @@ export class BlockCache implements ChunkLender {
     this.#chunkClass = new Uint8Array(this.chunksMax);
     this.#chunkSlotBytes = new Uint32Array(this.chunksMax);
     this.#chunkUsed = new Uint16Array(this.chunksMax);
-    this.#item = this.#owner;
-    this.#length = this.#owner;
+    this.#item = this.#cachedTable;
+    this.#length = this.#cachedTable;
     this.#previous = this.#next;
     this.#ghosts = new GhostList(Math.ceil((this.chunksMax * this.#slotsPerChunk) / 4));
     this.rows = new RowCache(this, indexBytes);
@@ -201,20 +201,20 @@ export class BlockCache implements ChunkLender {
   }
 
   /** Makes a table known; its `slots` are set to `blockCount` empty ones. */
-  attach(owner: BlockOwner, blockCount: number): void {
-    assert(owner.id === NONE, 'block cache: attached twice');
-    owner.slots = new Int32Array(blockCount).fill(NONE);
-    owner.id = this.#freeIds.pop() ?? this.#owners.length;
-    this.#owners[owner.id] = owner;
+  attach(cachedTable: CachedTable, blockCount: number): void {
+    assert(cachedTable.id === NONE, 'block cache: attached twice');
+    cachedTable.slots = new Int32Array(blockCount).fill(NONE);
+    cachedTable.id = this.#freeIds.pop() ?? this.#cachedTables.length;
+    this.#cachedTables[cachedTable.id] = cachedTable;
   }
 
   /** Frees the slots of a table that is closed or deleted. Idempotent. */
-  drop(owner: BlockOwner): void {
-    if (owner.id === NONE) return;
-    for (const slot of owner.slots) if (slot !== NONE) this.release(slot);
-    this.#owners[owner.id] = undefined;
-    this.#freeIds.push(owner.id);
-    owner.id = NONE;
+  drop(cachedTable: CachedTable): void {
+    if (cachedTable.id === NONE) return;
+    for (const slot of cachedTable.slots) if (slot !== NONE) this.release(slot);
+    this.#cachedTables[cachedTable.id] = undefined;
+    this.#freeIds.push(cachedTable.id);
+    cachedTable.id = NONE;
   }
 
   /** Counts a hit on a slot of this level class and keeps the block longer. */
@@ -259,10 +259,10 @@ export class BlockCache implements ChunkLender {
    * cached at once: the caller fills it before anything else happens, or calls `release`.
    * Requires the block not cached.
    */
-  reserve(owner: BlockOwner, block: number, length: number): number {
-    if (INVARIANTS) assert(owner.slots[block] === NONE, 'block cache: block is cached already');
-    const slot = this.#take(owner, block, length);
-    if (slot !== NONE) owner.slots[block] = slot;
+  reserve(cachedTable: CachedTable, block: number, length: number): number {
+    if (INVARIANTS) assert(cachedTable.slots[block] === NONE, 'block cache: block is cached already');
+    const slot = this.#take(cachedTable, block, length);
+    if (slot !== NONE) cachedTable.slots[block] = slot;
     return slot;
   }
 
@@ -276,11 +276,11 @@ export class BlockCache implements ChunkLender {
   }
 
   /** Like `reserve`, but also returns -1 unless the block was requested recently. Point reads and scans use it. */
-  reserveAgain(owner: BlockOwner, block: number, length: number): number {
+  reserveAgain(cachedTable: CachedTable, block: number, length: number): number {
     this.#touched = NONE;
     this.#missed = 0;
-    if (owner.isDense || owner.isResident) return this.reserve(owner, block, length);
-    const print = fingerprint(owner.id, block);
+    if (cachedTable.isDense || cachedTable.isResident) return this.reserve(cachedTable, block, length);
+    const print = fingerprint(cachedTable.id, block);
     this.#missed = print;
     this.#missedBytes = length;
     if (!this.#ghosts.take(print) && !this.#blocksOfRows.take(print)) {
@@ -288,7 +288,7 @@ export class BlockCache implements ChunkLender {
       return NONE;
     }
     if (length <= this.#classes.bytesMax && this.chunksMax > 0 && !this.#mayStart(length)) return NONE;
-    return this.reserve(owner, block, length);
+    return this.reserve(cachedTable, block, length);
   }
 
   /**
@@ -366,8 +366,8 @@ export class BlockCache implements ChunkLender {
     };
   }
 
-  /** A slot for (owner, item), in its queue; -1 when rejected. */
-  #take({ id: owner, isDense, isResident }: BlockOwner, item: number, length: number): number {
+  /** A slot for (table, item), in its queue; -1 when rejected. */
+  #take({ id: cachedTable, isDense, isResident }: CachedTable, item: number, length: number): number {
     const slot = length > this.#classes.bytesMax || this.chunksMax === 0 ? NONE : this.#claim(length);
     if (slot === NONE) {
       this.#rejected++;
@@ -376,10 +376,10 @@ export class BlockCache implements ChunkLender {
     this.#inserts++;
     this.#usedBytes += length;
     (this.#chunkUsed[slot >>> this.#slotShift] as number)++;
-    this.#owner[slot] = owner;
+    this.#cachedTable[slot] = cachedTable;
     this.#item[slot] = item;
     this.#length[slot] = length;
-    const isReturning = this.#ghosts.take(fingerprint(owner, item));
+    const isReturning = this.#ghosts.take(fingerprint(cachedTable, item));
     // A dense block starts with one hit. Otherwise a chunk of such blocks could be stolen before its first hit.
     this.#state[slot] = USED | (isReturning ? MAIN : 0) | (isDense || isResident ? DENSE | 1 : 0);
     this.#push(slot);
@@ -445,7 +445,7 @@ export class BlockCache implements ChunkLender {
       return array;
     };
     this.#state = filled<Uint8Array>(new Uint8Array(slots), this.#state);
-    this.#owner = filled<Uint32Array>(new Uint32Array(slots), this.#owner);
+    this.#cachedTable = filled<Uint32Array>(new Uint32Array(slots), this.#cachedTable);
     this.#item = filled<Uint32Array>(new Uint32Array(slots), this.#item);
     this.#length = filled<Uint32Array>(new Uint32Array(slots), this.#length);
     this.#next = filled<Int32Array>(new Int32Array(slots), this.#next);
@@ -493,8 +493,8 @@ export class BlockCache implements ChunkLender {
   /** A chunk of another class with nothing in it. */
   #findEmpty(index: number): number {
     for (let chunk = 0; chunk < this.#chunks.length; chunk++) {
-      const owner = this.#chunkClass[chunk];
-      if (this.#chunkUsed[chunk] === 0 && owner !== index && owner !== ROWS) return chunk;
+      const cachedTable = this.#chunkClass[chunk];
+      if (this.#chunkUsed[chunk] === 0 && cachedTable !== index && cachedTable !== ROWS) return chunk;
     }
     return NONE;
   }
@@ -592,17 +592,17 @@ export class BlockCache implements ChunkLender {
   }
 
   #fingerprintOf(slot: number): number {
-    return fingerprint(this.#owner[slot] as number, this.#item[slot] as number);
+    return fingerprint(this.#cachedTable[slot] as number, this.#item[slot] as number);
   }
 
-  /** Takes a slot out of its queue and its owner's list. */
+  /** Takes a slot out of its queue and its table's list. */
   #detach(slot: number): void {
     assert(((this.#state[slot] as number) & USED) !== 0, 'block cache: slot is not in use');
     this.#unlink(slot);
     this.#usedBytes -= this.#length[slot] as number;
     (this.#chunkUsed[slot >>> this.#slotShift] as number)--;
-    const owner = this.#owners[this.#owner[slot] as number] as BlockOwner;
-    owner.slots[this.#item[slot] as number] = NONE;
+    const cachedTable = this.#cachedTables[this.#cachedTable[slot] as number] as CachedTable;
+    cachedTable.slots[this.#item[slot] as number] = NONE;
     if (INVARIANTS) {
       const start = this.startOf(slot);
       this.bytesOf(slot).fill(0xdb, start, start + (this.#length[slot] as number));

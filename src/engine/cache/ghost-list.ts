@@ -56,9 +56,9 @@ export class GhostList {
   }
 }
 
-/** The fingerprint of (owner, item), both u32; never 0. */
-export function fingerprint(owner: number, item: number): number {
-  let h = Math.imul(owner ^ 0x5bd1e995, 0x85ebca6b) ^ item;
+/** The fingerprint of (table, item), both u32; never 0. */
+export function fingerprint(cachedTable: number, item: number): number {
+  let h = Math.imul(cachedTable ^ 0x5bd1e995, 0x85ebca6b) ^ item;
   h = Math.imul(h ^ (h >>> 16), 0x85ebca6b);
   h = Math.imul(h ^ (h >>> 13), 0xc2b2ae35);
   return ((h ^ (h >>> 16)) | 1) >>> 0;

@@ -15,7 +15,7 @@
  */
 
 import type { BlockCache } from '../cache/block-cache.js';
-import { BlockOwner } from '../cache/block-owner.js';
+import { CachedTable } from '../cache/cached-table.js';
 import { SLOT_BYTES_MIN } from '../cache/size-classes.js';
 
 const WORD_BYTES = 4;
@@ -47,7 +47,7 @@ export function hashIndexBytes(entries: number): number {
 
 export class HashIndex {
   readonly #cache: BlockCache;
-  readonly #pages = new BlockOwner(1, true);
+  readonly #pages = new CachedTable(1, true);
   readonly #buckets: number;
   /** The bits of a word below the tag. */
   readonly #placeBits: number;

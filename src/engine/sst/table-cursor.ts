@@ -17,7 +17,7 @@
 import { copyBytes, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { KIB } from '../../base/limits.js';
 import type { BlockCache } from '../cache/block-cache.js';
-import type { BlockOwner } from '../cache/block-owner.js';
+import type { CachedTable } from '../cache/cached-table.js';
 import { CODEC_NONE } from '../compression/codec.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { BlockCursor } from './block-cursor.js';
@@ -57,7 +57,7 @@ export class TableCursor extends BlockCursor implements EntryCursor {
   readonly #held: HeldIndex;
   readonly #index: BlockIndex;
   readonly #cache: BlockCache;
-  readonly #owner: BlockOwner;
+  readonly #cachedTable: CachedTable;
   readonly #readaheadMax: number;
   readonly #expectedBytes: number;
   readonly #fillCache: boolean;
@@ -90,7 +90,7 @@ export class TableCursor extends BlockCursor implements EntryCursor {
     file: TableFile,
     held: HeldIndex,
     cache: BlockCache,
-    owner: BlockOwner,
+    cachedTable: CachedTable,
     seqBase: number,
     options: TableCursorOptions,
   ) {
@@ -99,7 +99,7 @@ export class TableCursor extends BlockCursor implements EntryCursor {
     this.#held = held;
     this.#index = held.blocks;
     this.#cache = cache;
-    this.#owner = owner;
+    this.#cachedTable = cachedTable;
     this.#readaheadMax = options.readaheadBytes ?? READAHEAD_BYTES_DEFAULT;
     this.#expectedBytes = options.expectedBytes ?? 0;
     this.#fillCache = options.fillCache ?? true;
@@ -261,13 +261,13 @@ export class TableCursor extends BlockCursor implements EntryCursor {
   #enter(block: number, isForward: boolean): void {
     this.#block = block;
     if (this.#seekBlock === -1) this.#seekBlock = block;
-    const slot = this.#owner.id === -1 ? -1 : (this.#owner.slots[block] as number);
+    const slot = this.#cachedTable.id === -1 ? -1 : (this.#cachedTable.slots[block] as number);
     if (slot >= 0) {
       this.#enterCached(slot);
       return;
     }
     if (block < this.#windowFirst || block >= this.#windowEnd) {
-      this.#cache.countMiss(this.#owner.levelClass);
+      this.#cache.countMiss(this.#cachedTable.levelClass);
       this.#readWindow(block, isForward);
     }
     this.#enterStored(block);
@@ -275,7 +275,7 @@ export class TableCursor extends BlockCursor implements EntryCursor {
 
   #enterCached(slot: number): void {
     const cache = this.#cache;
-    cache.touch(slot, this.#owner.levelClass);
+    cache.touch(slot, this.#cachedTable.levelClass);
     const length = cache.lengthOf(slot);
     const start = cache.startOf(slot);
     this.#takeRestored(length);
@@ -356,7 +356,7 @@ export class TableCursor extends BlockCursor implements EntryCursor {
   }
 
   #isCached(block: number): boolean {
-    return this.#owner.id !== -1 && (this.#owner.slots[block] as number) >= 0;
+    return this.#cachedTable.id !== -1 && (this.#cachedTable.slots[block] as number) >= 0;
   }
 
   /** Enters a block of the window: verifies it, decompresses it if needed, and caches it at the start of a scan. */
@@ -378,12 +378,12 @@ export class TableCursor extends BlockCursor implements EntryCursor {
   }
 
   #fill(block: number): void {
-    const owner = this.#owner;
-    if (owner.id === -1 || (owner.slots[block] as number) >= 0) return;
+    const cachedTable = this.#cachedTable;
+    if (cachedTable.id === -1 || (cachedTable.slots[block] as number) >= 0) return;
     const cache = this.#cache;
     const slot = cache.hasRoom
-      ? cache.reserve(owner, block, this.blockLength)
-      : cache.reserveAgain(owner, block, this.blockLength);
+      ? cache.reserve(cachedTable, block, this.blockLength)
+      : cache.reserveAgain(cachedTable, block, this.blockLength);
     if (slot < 0) return;
     const payload = this.valueBytes.subarray(this.blockStart, this.blockStart + this.blockLength);
     cache.bytesOf(slot).set(payload, cache.startOf(slot));

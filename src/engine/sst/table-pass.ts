@@ -5,7 +5,7 @@
 
 import { unreachable } from '../../base/assert.js';
 import type { BlockCache } from '../cache/block-cache.js';
-import type { BlockOwner } from '../cache/block-owner.js';
+import type { CachedTable } from '../cache/cached-table.js';
 import type { BlockIndex } from './block-index.js';
 import { TableCursor, type TableCursorOptions } from './table-cursor.js';
 import type { TableFile } from './table-file.js';
@@ -18,11 +18,11 @@ export class TablePass extends TableCursor {
     file: TableFile,
     blocks: BlockIndex,
     cache: BlockCache,
-    owner: BlockOwner,
+    cachedTable: CachedTable,
     seqBase: number,
     options: TableCursorOptions,
   ) {
-    super(file, { blocks, release: NOTHING_SHARED }, cache, owner, seqBase, options);
+    super(file, { blocks, release: NOTHING_SHARED }, cache, cachedTable, seqBase, options);
   }
 
   override seek(): never {

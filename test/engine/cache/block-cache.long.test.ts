@@ -2,19 +2,19 @@ import { describe, expect, it } from 'vitest';
 import { MIB } from '../../../src/base/limits.js';
 import { Prng } from '../../../src/base/prng.js';
 import { BlockCache } from '../../../src/engine/cache/block-cache.js';
-import { BlockOwner } from '../../../src/engine/cache/block-owner.js';
+import { CachedTable } from '../../../src/engine/cache/cached-table.js';
 import { LookupResult } from '../../../src/engine/iterators/lookup-result.js';
 import { FAMILY_DEFAULT, KeyBuffer } from '../../../src/engine/key.js';
 import { repetitions } from '../../support/depth.js';
 
-function owner(cache: BlockCache, blocks: number, levelClass = 1, isDense = false): BlockOwner {
-  const result = new BlockOwner(levelClass, isDense);
+function owner(cache: BlockCache, blocks: number, levelClass = 1, isDense = false): CachedTable {
+  const result = new CachedTable(levelClass, isDense);
   cache.attach(result, blocks);
   return result;
 }
 
 /** Reads a block through the cache as a table does. Returns true for a hit. */
-function read(cache: BlockCache, table: BlockOwner, block: number, length: number): boolean {
+function read(cache: BlockCache, table: CachedTable, block: number, length: number): boolean {
   const slot = table.slots[block] as number;
   if (slot >= 0) {
     cache.touch(slot, table.levelClass);
@@ -71,7 +71,7 @@ describe('BlockCache', () => {
       const lengths = new Map<string, number>();
       for (let i = 0; i < 6000; i++) {
         const t = random.below(tables.length);
-        const table = tables[t] as BlockOwner;
+        const table = tables[t] as CachedTable;
         const action = random.below(200);
         if (action === 0) {
           cache.drop(table);

@@ -1,5 +1,5 @@
 /** A table as the cache knows it. `slots` belongs to the cache between attach and drop. */
-export class BlockOwner {
+export class CachedTable {
   /** Slot of each block, -1 when it is not cached. */
   slots: Int32Array = new Int32Array(0);
   /** 0 for tables of L0, 1 for the other levels; for metrics. */
