@@ -12,7 +12,7 @@ import { ClusterBackend } from '../../src/redis/backend/cluster/cluster-backend.
 import { DATA_COMMANDS } from '../../src/redis/commands/data-commands.js';
 import { GatewayConfig } from '../../src/redis/config/config.js';
 import { Gateway } from '../../src/redis/gateway.js';
-import { fieldDueKey, idOfRow } from '../../src/redis/keyspace/ownership.js';
+import { fieldDueKey, idOfRow } from '../../src/redis/keyspace/parent-rows.js';
 import { FIELD_DUE_ROWS } from '../../src/redis/rows/row-keys.js';
 import { repetitions, SEED } from '../support/depth.js';
 import { SimulatedCluster } from '../support/simulated-cluster.js';

@@ -6,7 +6,7 @@ export const FAMILY_LOCK = 0x20;
 export const FAMILY_WRITE = 0x30;
 /** The cluster's counterpart of FAMILY_SYSTEM. Its keys fall into the ranges of regions, so they are replicated. */
 export const FAMILY_REPLICATED_SYSTEM = 0x40;
-/** The element rows and the owner rows of Redis collections that lie beside their keys (docs/internals/redis.md). */
+/** The element rows and the parent rows of Redis collections that lie beside their keys (docs/internals/redis.md). */
 export const FAMILY_ELEMENTS = 0x60;
 export const FAMILY_OWNERS = 0x70;
 /** Only cluster version 2 and workdir format 5 allow rows in these families. */

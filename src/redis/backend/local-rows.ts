@@ -5,7 +5,7 @@
  */
 
 import { FAMILY_DEFAULT, FAMILY_ELEMENTS, FAMILY_OWNERS } from '../../engine/key.js';
-import { isInSection, LOCAL_ELEMENT_ROWS, LOCAL_OWNER_ROWS, type RowSpan, SECTION_BYTES } from '../rows/row-keys.js';
+import { isInSection, LOCAL_ELEMENT_ROWS, LOCAL_PARENT_ROWS, type RowSpan, SECTION_BYTES } from '../rows/row-keys.js';
 
 export interface StoredSpan extends RowSpan {
   readonly family: number;
@@ -13,7 +13,7 @@ export interface StoredSpan extends RowSpan {
 
 export function familyOfRow(row: Uint8Array): number {
   if (isInSection(LOCAL_ELEMENT_ROWS, row)) return FAMILY_ELEMENTS;
-  return isInSection(LOCAL_OWNER_ROWS, row) ? FAMILY_OWNERS : FAMILY_DEFAULT;
+  return isInSection(LOCAL_PARENT_ROWS, row) ? FAMILY_OWNERS : FAMILY_DEFAULT;
 }
 
 /** Returns the key of a row in its family. */
@@ -24,7 +24,7 @@ export function storedKeyOfRow(row: Uint8Array, family = familyOfRow(row)): Uint
 /** The inverse of `storedKeyOfRow`. */
 export function rowOfStored(family: number, key: Uint8Array): Uint8Array {
   if (family === FAMILY_ELEMENTS) return Buffer.concat([LOCAL_ELEMENT_ROWS.start, key]);
-  return family === FAMILY_OWNERS ? Buffer.concat([LOCAL_OWNER_ROWS.start, key]) : key;
+  return family === FAMILY_OWNERS ? Buffer.concat([LOCAL_PARENT_ROWS.start, key]) : key;
 }
 
 /** A span that starts among the rows of local collections is cut at the end of its section. */

@@ -3,9 +3,9 @@
  * events, and deletes a hash that has lost its last field. It holds no state that a crash could lose, and several
  * gateways may run it on one cluster.
  *
- * Field due rows (keyspace/ownership.ts) name the hashes in the order of their earliest expiry. A frequent pass handles
- * the rows whose time has come. A slow sweep over all of them finds those that the passes have missed, and deletes
- * those of deleted hashes.
+ * Field due rows (keyspace/parent-rows.ts) name the hashes in the order of their earliest expiry. A frequent pass
+ * handles the rows whose time has come. A slow sweep over all of them finds those that the passes have missed, and
+ * deletes those of deleted hashes.
  */
 
 import { compareArrays } from '../../base/bytes/bytes.js';
@@ -14,7 +14,7 @@ import { type Backend, COUNT_NONE } from '../backend.js';
 import type { ClosureRunner } from '../closure-runner.js';
 import { deleteExpiredFields } from '../commands/hash/open-hash.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
-import { fieldDueKey, idOfRow, ownerIn, ownerKey } from '../keyspace/ownership.js';
+import { fieldDueKey, idOfRow, parentIn, parentRowKey } from '../keyspace/parent-rows.js';
 import { AbortedError, RedisError } from '../protocol/reply.js';
 import { idOfValue } from '../rows/head.js';
 import { databaseOf, FIELD_DUE_ROWS, keyOfRow, NO_DATABASE } from '../rows/row-keys.js';
@@ -135,7 +135,7 @@ export class FieldExpirer {
     const { backend, bodies } = this.#host;
     try {
       return await bodies.run(SCOPE, { run: (keyspace) => check(keyspace, row, max) }, (body) =>
-        backend.update([ownerKey(idOfRow(row))], body, this),
+        backend.update([parentRowKey(idOfRow(row))], body, this),
       );
     } catch (error) {
       // The row stays, so the sweep tries again.
@@ -153,12 +153,12 @@ function check(keyspace: Keyspace, row: Uint8Array, max: number): Outcome {
   const { view } = keyspace;
   view.counting = COUNT_NONE;
   const id = idOfRow(row);
-  const ownerRow = view.getRow(ownerKey(id));
-  const owner = ownerRow && ownerIn(ownerRow);
-  const head = owner && view.peek(owner)?.bytes;
+  const parentRow = view.getRow(parentRowKey(id));
+  const parent = parentRow && parentIn(parentRow);
+  const head = parent && view.peek(parent)?.bytes;
   const ownId = head && idOfValue(head);
   const needed = ownId && compareArrays(ownId, id) === 0 ? fieldDueKeyOf(head) : undefined;
-  if (owner === undefined || head === undefined || needed === undefined) {
+  if (parent === undefined || head === undefined || needed === undefined) {
     view.deleteRow(row);
     return 'stale';
   }
@@ -170,17 +170,17 @@ function check(keyspace: Keyspace, row: Uint8Array, max: number): Outcome {
     return 'stale';
   }
   // Release 0.10.0 may have stored the hash under a key that lies in a collection of the library.
-  if (databaseOf(owner) === NO_DATABASE) {
+  if (databaseOf(parent) === NO_DATABASE) {
     view.deleteRow(row);
     return 'finished';
   }
-  keyspace.db = databaseOf(owner);
-  const key = keyOfRow(owner);
+  keyspace.db = databaseOf(parent);
+  const key = keyOfRow(parent);
   const hash = MemberTable.open(keyspace, key, 'hash');
   deleteExpiredFields(keyspace, key, hash, max);
   // After an import or an undo, `row` may be dated later than the earliest field, so that the save has not moved it.
   view.deleteRow(row);
-  const saved = view.peek(owner);
+  const saved = view.peek(parent);
   const next = saved && fieldDueKeyOf(saved.bytes);
   if (next !== undefined) view.putRow(next, NO_VALUE);
   return hash.expiredCount > 0 ? 'unfinished' : 'finished';

@@ -28,7 +28,7 @@ import {
   type ValueType,
 } from '../rows/head.js';
 import { ROW_BYTES } from './memory-guard.js';
-import { fieldDueKey, giveUpRows, moveDue, setHint, setOwner } from './ownership.js';
+import { fieldDueKey, giveUpRows, moveDue, setHint, setParent } from './parent-rows.js';
 import { canWrite, expectWrites } from './write-limit.js';
 
 /** Bytes of any length, or a safe integer from 0 on. The rows of one tag use one of the two. */
@@ -197,7 +197,7 @@ export class Collection<Type extends ValueType = CollectionType> {
   }
 
   /**
-   * Moves the field due row (ownership.ts) when the earliest expiry of a hash's fields changes. Either time may be
+   * Moves the field due row (parent-rows.ts) when the earliest expiry of a hash's fields changes. Either time may be
    * NO_EXPIRY.
    */
   moveFieldDue(before: number, after: number): void {
@@ -260,7 +260,7 @@ export class Collection<Type extends ValueType = CollectionType> {
     const beside = isLocal ? (this.#host.finalRow ?? this.#row) : undefined;
     const id = newCollectionId(view.nowMs, () => view.random(), beside);
     view.markUnused?.(elementSpan(id));
-    setOwner(view, id, this.#row);
+    setParent(view, id, this.#row);
     moveDue(view, id, NO_EXPIRY, this.#expiresAt);
     return id;
   }

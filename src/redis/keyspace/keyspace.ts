@@ -29,7 +29,7 @@ import { Collection, type CollectionHost } from './collection.js';
 import { EVENT_KEY_MISS, EVENT_NEW, type KeyspaceListener } from './events.js';
 import type { Guard } from './guard.js';
 import { MemoryGuard, ROW_BYTES } from './memory-guard.js';
-import { giveUpRows, moveDue, setOwner } from './ownership.js';
+import { giveUpRows, moveDue, setParent } from './parent-rows.js';
 import { DEFAULT_SETTINGS, type KeyspaceSettings } from './settings.js';
 import { PlainDraft, PlainString, type StringDraft, type StringValue } from './string-value.js';
 
@@ -199,7 +199,7 @@ export class Keyspace implements CollectionHost {
     else this.onSave(row, type, true);
     this.view.set(row, bytes, expiresAt);
     const id = idOfValue(bytes);
-    if (id !== undefined) setOwner(this.view, id, row);
+    if (id !== undefined) setParent(this.view, id, row);
   }
 
   /** Deletes all keys of a database. */

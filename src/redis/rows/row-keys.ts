@@ -10,7 +10,7 @@
  *   PREFIX 'm', id, tag, name   a row of a local collection
  *   PREFIX 'o', id              which key owns the rows of a collection
  *   PREFIX 'p', id              the same for a local collection
- *   PREFIX 's', id              the temporary owner of a collection that `nokv undo` is still writing
+ *   PREFIX 's', id              the temporary parent of a collection that `nokv undo` is still writing
  *   PREFIX 't', u64 time, id    when to check whether these rows are still needed
  *   PREFIX 0xff, rest           a key of database 0 that begins with PREFIX itself
  *
@@ -33,7 +33,7 @@ export const DATABASES = 16;
 export const NO_DATABASE = -1;
 
 /**
- * The prefix sorts after nearly all keys, so that an import in key order writes a key before the owner row that refers
+ * The prefix sorts after nearly all keys, so that an import in key order writes a key before the parent row that refers
  * to it.
  */
 const PREFIX = Buffer.from('\xff\xff\xffredis', 'latin1'); // on disk, frozen
@@ -67,9 +67,9 @@ function sectionOf(byte: number): BoundedSpan {
 
 export const ELEMENT_ROWS = sectionOf(0x65);
 export const FIELD_DUE_ROWS = sectionOf(0x66);
-export const OWNER_ROWS = sectionOf(0x6f);
+export const PARENT_ROWS = sectionOf(0x6f);
 export const LOCAL_ELEMENT_ROWS = sectionOf(0x6d);
-export const LOCAL_OWNER_ROWS = sectionOf(0x70);
+export const LOCAL_PARENT_ROWS = sectionOf(0x70);
 export const LIBRARY_ROWS = sectionOf(0x6c);
 export const STAGING_ROWS = sectionOf(0x73);
 export const DUE_ROWS = sectionOf(0x74);
@@ -95,7 +95,7 @@ export function mayBeEscaped(bytes: Uint8Array, start: number, length: number): 
 
 const isLibraryRow = (row: Uint8Array): boolean => row[0] === 0xff && splitCollectionKey(row) !== undefined;
 
-/** True for a row that the gateway keeps for itself, such as an element or an owner row. */
+/** True for a row that the gateway keeps for itself, such as an element or a parent row. */
 export function isGatewayRow(row: Uint8Array): boolean {
   return hasReservedPrefix(row, 0, row.length) && databaseOf(row) === NO_DATABASE;
 }

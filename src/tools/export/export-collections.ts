@@ -1,5 +1,5 @@
 /**
- * Completes the Redis collections in an export. Their element, owner and due rows lie in other column families, or
+ * Completes the Redis collections in an export. Their element, parent and due rows lie in other column families, or
  * under a reserved prefix that a key range usually does not cover (docs/internals/redis.md). For a key range, memory
  * grows by one id for each exported collection.
  */
@@ -9,13 +9,13 @@ import { containsKey } from '../../base/key-range.js';
 import { keyAfter, keyRangeOf } from '../../engine/key-range.js';
 import type { StoredRow } from '../../engine/read/row.js';
 import type { RowRange } from '../../engine/requests.js';
-import { dueKey, ownerKey } from '../../redis/keyspace/ownership.js';
+import { dueKey, parentRowKey } from '../../redis/keyspace/parent-rows.js';
 import { collectionIdOf, elementSpan, isLocalId } from '../../redis/rows/element-keys.js';
 import {
   DUE_ROWS,
   ELEMENT_ROWS,
   LOCAL_ELEMENT_ROWS,
-  LOCAL_OWNER_ROWS,
+  LOCAL_PARENT_ROWS,
   type RowSpan,
 } from '../../redis/rows/row-keys.js';
 import { isLocalRow, scanRows } from '../row-store/export-rows.js';
@@ -46,7 +46,7 @@ export async function* withCollections(pages: RowPages, range: RowRange, source:
 
 /** Inserts the rows of all local collections at their place in the key order. */
 async function* withAllLocalRows(pages: RowPages, source: Source): Pages {
-  const sections = [LOCAL_ELEMENT_ROWS, LOCAL_OWNER_ROWS];
+  const sections = [LOCAL_ELEMENT_ROWS, LOCAL_PARENT_ROWS];
   for await (let page of pages) {
     for (let section = sections[0]; section !== undefined; section = sections[0]) {
       const { end } = section;
@@ -101,6 +101,6 @@ async function* withOwnRows(pages: RowPages, range: RowRange, source: Source): P
 function* spansOf(ids: readonly string[], dueKeys: readonly string[]): Generator<RowSpan> {
   const only = (key: Uint8Array): RowSpan => ({ start: key, end: keyAfter(key) });
   for (const id of ids) yield elementSpan(bytesOf(id));
-  for (const id of ids) yield only(ownerKey(bytesOf(id)));
+  for (const id of ids) yield only(parentRowKey(bytesOf(id)));
   for (const key of dueKeys) yield only(bytesOf(key));
 }

@@ -28,7 +28,7 @@ import type { ReadOptions, RowRange } from '../../engine/requests.js';
 import type { StoredLock } from '../../engine/store-rows/stored-locks.js';
 import { replayRaftLog } from '../../raft/log/log-replay.js';
 import { storedSpanOf } from '../../redis/backend/local-rows.js';
-import { ownerKey } from '../../redis/keyspace/ownership.js';
+import { parentRowKey } from '../../redis/keyspace/parent-rows.js';
 import { collectionIdOf, elementSpan } from '../../redis/rows/element-keys.js';
 import { DbRows } from '../row-store/db-rows.js';
 import type { RowSnapshot } from '../row-store/row-store.js';
@@ -122,7 +122,7 @@ export class StoreSnapshot implements RowSnapshot {
   #isWhole(family: number, { key, value }: StoredRow): boolean {
     const id = family === FAMILY_DEFAULT || family === FAMILY_REPLICATED_SYSTEM ? collectionIdOf(value) : undefined;
     if (id === undefined) return true;
-    const spans = [elementSpan(id), { start: ownerKey(id), end: keyAfter(ownerKey(id)) }].map(storedSpanOf);
+    const spans = [elementSpan(id), { start: parentRowKey(id), end: keyAfter(parentRowKey(id)) }].map(storedSpanOf);
     if (!this.#missing.some((gap) => spans.some((span) => overlap(gap, span)))) return true;
     this.#missingCollections.push(family === FAMILY_REPLICATED_SYSTEM ? EMPTY_BYTES : new Uint8Array(key));
     return false;

@@ -1,16 +1,17 @@
 /**
- * Holds back the heads and the owner rows of Redis collections until an import has read its whole source. A key becomes
- * visible with its head, and the reaper ignores elements without an owner row. Writing both last, in one batch, thus
- * shows a collection only when it is whole, however the import is interrupted.
+ * Holds back the heads and the parent rows of Redis collections until an import has read its whole source. A key
+ * becomes visible with its head, and the reaper ignores elements without a parent row. Writing both last, in one batch,
+ * thus shows a collection only when it is whole, however the import is interrupted.
  *
- * An export writes the owner rows after all elements, so a collection whose owner row is missing comes from a file that
- * was cut off, or from the export of a key range by an earlier release. Memory grows by one head for each collection.
+ * An export writes the parent rows after all elements, so a collection whose parent row is missing comes from a file
+ * that was cut off, or from the export of a key range by an earlier release. Memory grows by one head for each
+ * collection.
  *
  * A collection that the target already has is stored under another id (stored-collections.ts), which this module puts
  * into all its rows.
  */
 
-import { dueKey, idOfRow, isOwnerRow, ownerKey, ownerValue } from '../../redis/keyspace/ownership.js';
+import { dueKey, idOfRow, isParentRow, parentRowKey, parentValue } from '../../redis/keyspace/parent-rows.js';
 import { COLLECTION_PREFIX_BYTES, collectionIdOf, idOfElementRow, isLocalId } from '../../redis/rows/element-keys.js';
 import { typeOfValue, withId } from '../../redis/rows/head.js';
 import { DUE_ROWS, FIELD_DUE_ROWS, isInSection, SECTION_BYTES } from '../../redis/rows/row-keys.js';
@@ -30,8 +31,8 @@ interface Head {
 
 /** What the source has for one id. */
 interface Parts {
-  /** The value of the owner row. */
-  owner: string | undefined;
+  /** The value of the parent row. */
+  parent: string | undefined;
   hasHead: boolean;
   /** The key of the first element row. */
   element: string | undefined;
@@ -70,7 +71,7 @@ export interface Publication {
   readonly head: (ParsedRow & { readonly key: Uint8Array; readonly line: number }) | undefined;
   /** The key of one of the element rows, if there is any. */
   readonly element?: Uint8Array | undefined;
-  readonly owner: ParsedRow & { readonly key: Uint8Array };
+  readonly parent: ParsedRow & { readonly key: Uint8Array };
   /** True if the collection has another id than in the source. */
   readonly isRenamed: boolean;
 }
@@ -86,7 +87,7 @@ const idOfElement = (key: string | Uint8Array): Uint8Array | undefined =>
 /** Names the empty Redis key, which is another key than the plain empty one. No Latin-1 string equals it. */
 const EMPTY_KEY_NAME = '\u0100';
 
-/** Returns the key of an element row or an owner row with another id of the same length. */
+/** Returns the key of an element row or a parent row with another id of the same length. */
 export function withRowId(row: Uint8Array, id: Uint8Array): Uint8Array {
   const copy = Buffer.from(row);
   copy.set(id, SECTION_BYTES);
@@ -140,14 +141,14 @@ export class HeldHeads {
         this.#last.isTorn ||= isAfterBadLine;
         return false;
       }
-      // A gateway would delete this row while its hash has no owner. The publication derives a new one from the head.
+      // A gateway would delete this row while its hash has no parent. The publication derives a new one from the head.
       if (isInSection(FIELD_DUE_ROWS, key)) return true;
       // The due row of a local collection may be stale, and would make a reaper delete the elements before they have an
-      // owner.
+      // parent.
       if (isInSection(DUE_ROWS, key) && isLocalId(idOfRow(key))) return true;
-      // An empty owner row releases the elements of a deleted collection, which the target may still use.
-      if (isOwnerRow(key)) {
-        this.#partsOf(idOfRow(key)).owner = textOf(value);
+      // An empty parent row releases the elements of a deleted collection, which the target may still use.
+      if (isParentRow(key)) {
+        this.#partsOf(idOfRow(key)).parent = textOf(value);
         return true;
       }
     }
@@ -218,7 +219,7 @@ export class HeldHeads {
       // A list or a stream keeps its id when its last element row is deleted.
       const needsElements = !['list', 'stream'].includes(typeOfValue(bytesOf(value)));
       const hasElements = parts?.element !== undefined || !needsElements;
-      const isWhole = parts?.owner !== undefined && parts.owner !== '' && !parts.isTorn && hasElements;
+      const isWhole = parts?.parent !== undefined && parts.parent !== '' && !parts.isTorn && hasElements;
       // Two keys cannot share elements.
       if (isWhole && !taken.has(id)) {
         taken.add(id);
@@ -248,12 +249,12 @@ export class HeldHeads {
   }
 
   /**
-   * Yields all rows that are held, after `takeLacking`. An owner row names the key of its head, which may have been
+   * Yields all rows that are held, after `takeLacking`. A parent row names the key of its head, which may have been
    * edited.
    */
   *publications(): Generator<Publication, void, void> {
-    const ownerRow = (id: string, value: Uint8Array): Publication['owner'] => ({
-      key: ownerKey(bytesOf(id)),
+    const parentRow = (id: string, value: Uint8Array): Publication['parent'] => ({
+      key: parentRowKey(bytesOf(id)),
       value,
       expiresAt: 0,
     });
@@ -269,10 +270,10 @@ export class HeldHeads {
       };
       const element = text === undefined ? undefined : withRowId(bytesOf(text), bytesOf(storedId));
       this.#parts.delete(id);
-      yield { head, element, owner: ownerRow(storedId, ownerValue(head.key)), isRenamed };
+      yield { head, element, parent: parentRow(storedId, parentValue(head.key)), isRenamed };
     }
-    for (const [id, { owner }] of this.#parts) {
-      if (owner !== undefined) yield { head: undefined, owner: ownerRow(id, bytesOf(owner)), isRenamed: false };
+    for (const [id, { parent }] of this.#parts) {
+      if (parent !== undefined) yield { head: undefined, parent: parentRow(id, bytesOf(parent)), isRenamed: false };
     }
   }
 
@@ -283,7 +284,7 @@ export class HeldHeads {
       this.#parts.set(
         id,
         (parts = {
-          owner: undefined,
+          parent: undefined,
           hasHead: false,
           element: undefined,
           isTorn: false,

@@ -317,8 +317,8 @@ class ImportRun {
     const { source, isSkippingBad } = this.#options;
     const states = await Promise.all(some.map((one) => stateOf(this.#store, one)));
     const rows: ParsedRow[] = [];
-    for (const [i, { head, owner, isRenamed }] of some.entries()) {
-      if (states[i] === 'ready') rows.push(...(head === undefined ? [owner] : [head, owner]));
+    for (const [i, { head, parent, isRenamed }] of some.entries()) {
+      if (states[i] === 'ready') rows.push(...(head === undefined ? [parent] : [head, parent]));
       if (states[i] === 'ready' && head !== undefined) rows.push(...dueRowsOf(head, isRenamed, this.#options.nowMs()));
       if (states[i] !== 'gone' || head === undefined) continue;
       const problem = `${collectionName(head.key)} was deleted or renamed during the import`;

@@ -11,7 +11,7 @@ import { MIB } from '../../base/limits.js';
 import { goneAfter } from '../../redis/arguments/expiry-time.js';
 import { type Backend, NO_EXPIRY, type View } from '../../redis/backend.js';
 import { Keyspace } from '../../redis/keyspace/keyspace.js';
-import { setHint } from '../../redis/keyspace/ownership.js';
+import { setHint } from '../../redis/keyspace/parent-rows.js';
 import { Crc64 } from '../../redis/rdb/crc64.js';
 import { isExpiringField, type Item, itemBytes } from '../../redis/rdb/items.js';
 import type { KeyStart } from '../../redis/rdb/read-file.js';

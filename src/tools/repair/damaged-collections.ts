@@ -1,7 +1,7 @@
 /**
- * Finds the Redis collections whose elements lie in the corrupt parts of a salvaged workdir, and withholds their owner
- * rows from the export. An import takes a collection without an owner row as incomplete (held-heads.ts). The owner rows
- * follow all elements, so every loss is known by then.
+ * Finds the Redis collections whose elements lie in the corrupt parts of a salvaged workdir, and withholds their parent
+ * rows from the export. An import takes a collection without a parent row as incomplete (held-heads.ts). The parent
+ * rows follow all elements, so every loss is known by then.
  */
 
 import { compareArrays } from '../../base/bytes/bytes.js';
@@ -9,7 +9,7 @@ import type { LossListener } from '../../engine/inspect/salvage.js';
 import { encodeKey, userKeyOf } from '../../engine/key.js';
 import type { StoredRow } from '../../engine/read/row.js';
 import { familyOfRow, rowOfStored, storedKeyOfRow } from '../../redis/backend/local-rows.js';
-import { idOfRow, isOwnerRow, ownerIn } from '../../redis/keyspace/ownership.js';
+import { idOfRow, isParentRow, parentIn } from '../../redis/keyspace/parent-rows.js';
 import { collectionIdOf, elementSpan, idOfElementRow } from '../../redis/rows/element-keys.js';
 import { databaseOf, keyOfRow } from '../../redis/rows/row-keys.js';
 import type { RowPages } from '../row-store/row-store.js';
@@ -30,7 +30,7 @@ export class DamagedCollections {
   /** The ids of the collections with an unreadable value. There may be far more such values than gaps. */
   readonly #ids = new Set<string>();
   /**
-   * The ids in the exported heads. If a head is lost, the owner row must stay, so that the reaper deletes the imported
+   * The ids in the exported heads. If a head is lost, the parent row must stay, so that the reaper deletes the imported
    * elements.
    */
   readonly #heads = new Set<string>();
@@ -45,7 +45,7 @@ export class DamagedCollections {
   };
 
   /**
-   * Yields the pages without the owner rows of damaged collections. With `isKeeping`, it only lists those collections.
+   * Yields the pages without the parent rows of damaged collections. With `isKeeping`, it only lists those collections.
    */
   async *filter(pages: RowPages, isKeeping: boolean): AsyncGenerator<readonly StoredRow[], void, void> {
     for await (const page of pages) {
@@ -53,21 +53,21 @@ export class DamagedCollections {
         const id = collectionIdOf(value);
         if (id !== undefined) this.#heads.add(textOf(id));
       }
-      yield page.filter((row) => !this.#isDamagedOwner(row) || isKeeping);
+      yield page.filter((row) => !this.#isDamagedParent(row) || isKeeping);
     }
   }
 
-  #isDamagedOwner({ key, value }: StoredRow): boolean {
-    if (!isOwnerRow(key)) return false;
-    const owner = ownerIn(value);
-    if (owner === undefined || !this.#heads.has(textOf(idOfRow(key)))) return false;
+  #isDamagedParent({ key, value }: StoredRow): boolean {
+    if (!isParentRow(key)) return false;
+    const parent = parentIn(value);
+    if (parent === undefined || !this.#heads.has(textOf(idOfRow(key)))) return false;
     const span = elementSpan(idOfRow(key));
     const encoded = (row: Uint8Array): Uint8Array => encodeKey(familyOfRow(row), storedKeyOfRow(row));
     const [start, end] = [encoded(span.start), encoded(span.end)];
     const isDamaged =
       this.#ids.has(textOf(idOfRow(key))) ||
       this.#gaps.some(({ lower, upper }) => compareArrays(lower, end) < 0 && compareArrays(start, upper) <= 0);
-    if (isDamaged) this.found.push({ key: keyOfRow(owner), database: databaseOf(owner) });
+    if (isDamaged) this.found.push({ key: keyOfRow(parent), database: databaseOf(parent) });
     return isDamaged;
   }
 }

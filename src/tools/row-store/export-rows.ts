@@ -9,18 +9,18 @@ import { boundsOf } from '../../engine/key-range.js';
 import { FAMILY_DEFAULT } from '../../engine/key.js';
 import type { StoredRow } from '../../engine/read/row.js';
 import { familyOfRow, rowOfStored, storedKeyOfRow, storedSpanOf } from '../../redis/backend/local-rows.js';
-import { isOwnerRow } from '../../redis/keyspace/ownership.js';
+import { isParentRow } from '../../redis/keyspace/parent-rows.js';
 import { idOfElementRow } from '../../redis/rows/element-keys.js';
 import { isInSection, LIBRARY_ROWS, type RowSpan } from '../../redis/rows/row-keys.js';
 import type { RowSnapshot, RowStore, RowWrite } from './row-store.js';
 
 /**
- * True for an element row or an owner row of a local collection. A malformed key in their sections is an ordinary row.
+ * True for an element row or a parent row of a local collection. A malformed key in their sections is an ordinary row.
  */
 export function isLocalRow(key: Uint8Array | string): boolean {
   // Reserved keys are not valid UTF-8, so they never arrive as strings.
   if (typeof key === 'string' || familyOfRow(key) === FAMILY_DEFAULT) return false;
-  return idOfElementRow(key) !== undefined || isOwnerRow(key);
+  return idOfElementRow(key) !== undefined || isParentRow(key);
 }
 
 /** Directs a write of the default family to the family that stores its row. */
@@ -32,11 +32,11 @@ export function storedWrite(write: RowWrite): RowWrite {
 
 /**
  * True for a row on which a running gateway acts, so that it must not become visible before the rows that precede it in
- * an export. An owner row can make the reaper delete its elements, and the catalog of the function libraries refers to
+ * an export. A parent row can make the reaper delete its elements, and the catalog of the function libraries refers to
  * their code.
  */
 export function dependsOnOtherRows({ key }: RowWrite): boolean {
-  return typeof key !== 'string' && (isOwnerRow(key) || isInSection(LIBRARY_ROWS, key));
+  return typeof key !== 'string' && (isParentRow(key) || isInSection(LIBRARY_ROWS, key));
 }
 
 /** Returns the value of a row, from whichever family stores it. */

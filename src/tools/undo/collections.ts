@@ -3,7 +3,7 @@
  *
  * A copy gets a new id, because the reaper may be deleting the rows of the old id, or a renamed key may still own them.
  * Clients see the copy only when its head is written, which is the last step. A copy that needs several writes is
- * *staged*: its owner row names a staging row, which holds a head with the new id and expires unless each write renews
+ * *staged*: its parent row names a staging row, which holds a head with the new id and expires unless each write renews
  * it. The reaper therefore leaves the rows alone while the copy runs, and deletes them after a crash. Every later write
  * requires that the staging row still exists, so a copy whose rows may have been reaped is never published.
  */
@@ -14,7 +14,7 @@ import { NokvError } from '../../base/errors.js';
 import { type Condition, type FoundValue, type RowOperation, WRITE_BYTES_MAX } from '../../cluster/rpc/messages/kv.js';
 import { FAMILY_DEFAULT } from '../../engine/key.js';
 import { familyOfRow, storedKeyOfRow, storedSpanOf } from '../../redis/backend/local-rows.js';
-import { dueKey, ownerKey, ownerValue } from '../../redis/keyspace/ownership.js';
+import { dueKey, parentRowKey, parentValue } from '../../redis/keyspace/parent-rows.js';
 import { collectionIdOf, elementSpan, newCollectionId } from '../../redis/rows/element-keys.js';
 import { encodeHead, typeOfValue, withId } from '../../redis/rows/head.js';
 import { STAGING_ROWS } from '../../redis/rows/row-keys.js';
@@ -35,7 +35,7 @@ import {
  * minutes.
  */
 export const STAGING_MS = 15 * 60_000;
-/** The write of an element also has its id, the staging row, and either the owner row or a condition. */
+/** The write of an element also has its id, the staging row, and either the parent row or a condition. */
 const ELEMENT_BYTES_MAX = WRITE_BYTES_MAX - 1024;
 
 /** The row of a key at a snapshot. */
@@ -66,7 +66,7 @@ export async function hasLargeElement(calls: UndoCalls, id: Uint8Array, at: Stat
 }
 
 /**
- * Tells the reaper to check a collection at this time. It deletes the rows only if their owner no longer names the id.
+ * Tells the reaper to check a collection at this time. It deletes the rows only if their parent no longer names the id.
  */
 export function checkAt(timeMs: number, id: Uint8Array): RowOperation {
   return putOf(FAMILY_DEFAULT, dueKey(timeMs, id), EMPTY_BYTES);
@@ -125,15 +125,15 @@ export class CollectionCopy {
     return true;
   }
 
-  /** Returns the operations that make the copy the value of a key. `owner` is the key as an owner row names it. */
-  publication(family: number, key: Uint8Array, owner: Uint8Array): RowOperation[] {
+  /** Returns the operations that make the copy the value of a key. `parent` is the key as a parent row names it. */
+  publication(family: number, key: Uint8Array, parent: Uint8Array): RowOperation[] {
     const { value, expiresAt } = this.#head;
     const head = withId(value, this.#id);
     const fieldDue = fieldDueKeyOf(head, this.#calls.nowMs);
     return [
       putOf(family, key, head, expiresAt),
       ...(fieldDue === undefined ? [] : [putOf(FAMILY_DEFAULT, fieldDue, EMPTY_BYTES)]),
-      putRow(ownerKey(this.#id), ownerValue(owner)),
+      putRow(parentRowKey(this.#id), parentValue(parent)),
       ...(expiresAt === 0 ? [] : [checkAt(expiresAt, this.#id)]),
       ...(this.isStaged ? [this.#unstaging] : []),
       ...this.#pending,
@@ -158,7 +158,7 @@ export class CollectionCopy {
     const operations = this.#pending;
     this.#pending = [];
     operations.push({ type: 'put', family, key, value, ttlMs: STAGING_MS, expiresAt: 0 });
-    if (!this.isStaged) operations.push(putRow(ownerKey(this.#id), ownerValue(key)));
+    if (!this.isStaged) operations.push(putRow(parentRowKey(this.#id), parentValue(key)));
     this.isStaged = true;
     if ((await this.#calls.write({ conditions, operations })) >= 0) throw stagingLost();
   }

@@ -9,7 +9,7 @@ import { KEY_ROWS, rowKeyOf, spansOf } from '../../redis/rows/row-keys.js';
 /**
  * Returns the rows of the keys that begin with `prefix`. With a `database`, these are the keys of that Redis database.
  * Without one, they are the rows with that prefix, so an empty prefix covers all databases. The result never includes
- * element, owner or due rows, because a collection is undone as a whole, through its head. `end` is an exclusive bound
+ * element, parent or due rows, because a collection is undone as a whole, through its head. `end` is an exclusive bound
  * of the rows.
  */
 export function selectedRows(

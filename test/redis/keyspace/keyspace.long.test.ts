@@ -11,8 +11,8 @@ import {
   type BoundedSpan,
   ELEMENT_ROWS,
   LOCAL_ELEMENT_ROWS,
-  LOCAL_OWNER_ROWS,
-  OWNER_ROWS,
+  LOCAL_PARENT_ROWS,
+  PARENT_ROWS,
   rowKeyOf,
 } from '../../../src/redis/rows/row-keys.js';
 import { OneNodeCluster } from '../backend/cluster/cluster-fixture.js';
@@ -93,7 +93,7 @@ describe.each([
     const count = async (far: BoundedSpan, local: BoundedSpan): Promise<number> =>
       (await countRows(backend, far)) + (await countRows(backend, local));
     expect(await count(ELEMENT_ROWS, LOCAL_ELEMENT_ROWS)).toBe(5);
-    expect(await count(OWNER_ROWS, LOCAL_OWNER_ROWS)).toBe(1);
+    expect(await count(PARENT_ROWS, LOCAL_PARENT_ROWS)).toBe(1);
     expect(await read(backend, 2, '')).toHaveLength(5);
     expect(await read(backend, 0, 'replaced')).toBe('string');
   });

@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { SILENT_LOG } from '../../../src/base/env.js';
 import { Prng } from '../../../src/base/prng.js';
 import { Reaper } from '../../../src/redis/expiry/reaper.js';
-import { DUE_ROWS, ELEMENT_ROWS, OWNER_ROWS } from '../../../src/redis/rows/row-keys.js';
+import { DUE_ROWS, ELEMENT_ROWS, PARENT_ROWS } from '../../../src/redis/rows/row-keys.js';
 import { seeds } from '../../support/depth.js';
 import { killAndServe, serve, serveAgain, type Served } from '../backend/embedded/backend-fixture.js';
 import { countRows, fill, read, run } from './keyspace-fixture.js';
@@ -85,7 +85,7 @@ it.each(seeds(1, 4))('seed %i: no row is lost, and none is left over', async (se
   const collections = model
     .flatMap((keys) => [...keys.values()].map(({ value }) => value))
     .filter((value) => Array.isArray(value));
-  const counts = [ELEMENT_ROWS, OWNER_ROWS, DUE_ROWS].map((span) => countRows(served.backend, span));
+  const counts = [ELEMENT_ROWS, PARENT_ROWS, DUE_ROWS].map((span) => countRows(served.backend, span));
   expect(await Promise.all(counts)).toEqual([collections.flat().length, collections.length, 0]);
 });
 

@@ -37,7 +37,7 @@ function importInto(db: Db, lines: readonly string[], options: Partial<ImportOpt
   return importChecked(store, chunks, { batchBytes: 1000, ...options });
 }
 
-/** The three keys of the prefix, then 60 element rows and an owner row for each set, and one due row. */
+/** The three keys of the prefix, then 60 element rows and a parent row for each set, and one due row. */
 let lines: string[];
 /** The same export after a member was removed. */
 let later: string[];

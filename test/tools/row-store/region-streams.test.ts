@@ -5,7 +5,7 @@ import { BusyError, TimeoutError } from '../../../src/base/errors.js';
 import { ClusterClient } from '../../../src/library/client/cluster-client.js';
 import { reachCluster } from '../../../src/library/client/reach-cluster.js';
 import { SERIAL_BYTES } from '../../../src/redis/rows/element-keys.js';
-import { OWNER_ROWS } from '../../../src/redis/rows/row-keys.js';
+import { PARENT_ROWS } from '../../../src/redis/rows/row-keys.js';
 import { importLines } from '../../../src/tools/import/import.js';
 import { ClusterRows } from '../../../src/tools/row-store/cluster-rows.js';
 import { RegionStreams } from '../../../src/tools/row-store/region-streams.js';
@@ -137,8 +137,8 @@ describe('an import into a cluster', () => {
     ['nothing', ['load', 'load ends', 'batch', 'batch ends', 'load', 'load ends']],
     ['load', ['load', 'load ends']],
     ['batch', ['load', 'load ends', 'batch', 'batch ends']],
-  ])('writes an owner row of Redis alone, and nothing after a failure (%s fails)', async (failing, expected) => {
-    const owner = Buffer.concat([OWNER_ROWS.start, Buffer.alloc(SERIAL_BYTES, 'a')]);
+  ])('writes a parent row of Redis alone, and nothing after a failure (%s fails)', async (failing, expected) => {
+    const owner = Buffer.concat([PARENT_ROWS.start, Buffer.alloc(SERIAL_BYTES, 'a')]);
     const calls: string[] = [];
     const note = (name: string) => async (): Promise<void> => {
       calls.push(name);

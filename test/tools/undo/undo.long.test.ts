@@ -12,9 +12,9 @@ import { Reaper } from '../../../src/redis/expiry/reaper.js';
 import { elementKey } from '../../../src/redis/rows/element-keys.js';
 import { encodeHead } from '../../../src/redis/rows/head.js';
 import {
-  LOCAL_ELEMENT_ROWS,
   FIELD_DUE_ROWS,
-  LOCAL_OWNER_ROWS,
+  LOCAL_ELEMENT_ROWS,
+  LOCAL_PARENT_ROWS,
   STAGING_ROWS,
 } from '../../../src/redis/rows/row-keys.js';
 import { ingestIntoCluster } from '../../../src/tools/cluster-backup/ingest-into-cluster.js';
@@ -66,8 +66,8 @@ async function stage(cuts: readonly string[], historyMs?: number) {
         .sort(),
     redis: (database: number, ...words: string[]) => world.settled(run(backend, database, ...words)),
     rows: async () => (await world.settled(db.scan().take(100))).map(({ key, value }) => `${text(key)}=${text(value)}`),
-    count: (span: typeof LOCAL_OWNER_ROWS) => world.settled(countRows(backend, span)),
-    /** A new reaper begins with a round over all owner rows. */
+    count: (span: typeof LOCAL_PARENT_ROWS) => world.settled(countRows(backend, span)),
+    /** A new reaper begins with a round over all parent rows. */
     reap: () => world.settled(new Reaper(backend, env.clock, env.log).work()),
     /** Returns a time that lies after all earlier writes and before all later ones. */
     mark: async () => {
@@ -185,7 +185,7 @@ describe.each([[[]], [['u:c']]])('with regions cut at %j', (cuts) => {
     expect(await undo('', { asOf })).toMatchObject({ restored: 1, deleted: 1 });
     await reap();
     expect(await state()).toEqual(before);
-    expect([await count(LOCAL_ELEMENT_ROWS), await count(LOCAL_OWNER_ROWS)]).toEqual([elements, 10]);
+    expect([await count(LOCAL_ELEMENT_ROWS), await count(LOCAL_PARENT_ROWS)]).toEqual([elements, 10]);
     expect(await undo('', { asOf })).toMatchObject({ restored: 0, deleted: 0 });
   });
 });

@@ -7,7 +7,7 @@ import type { RangeEstimate } from '../../../engine/estimate/range-estimate.js';
 import { boundsOf, keyRangeOf } from '../../../engine/key-range.js';
 import { internalPrefixOf } from '../../../library/indexes/format/layout.js';
 import { isHead } from '../../../redis/rows/head.js';
-import { DATABASES, LOCAL_OWNER_ROWS, RESERVED_ROWS } from '../../../redis/rows/row-keys.js';
+import { DATABASES, LOCAL_PARENT_ROWS, RESERVED_ROWS } from '../../../redis/rows/row-keys.js';
 import {
   firstRows,
   type ListedCollection,
@@ -79,7 +79,7 @@ async function redisDatabases(store: RowStore): Promise<number[]> {
 
 /** A Redis string of database 0 is an ordinary row, so only the other types show that a gateway has been at work. */
 async function hasRedisTypes(store: RowStore): Promise<boolean> {
-  for await (const _ of scanRows(store, LOCAL_OWNER_ROWS, { keysOnly: true })) return true;
+  for await (const _ of scanRows(store, LOCAL_PARENT_ROWS, { keysOnly: true })) return true;
   for (const reverse of [false, true]) {
     for await (const page of store.scan({ ...boundsOf(LOOSE_ROWS), reverse })) {
       if (page.some(({ value }) => isHead(value))) return true;

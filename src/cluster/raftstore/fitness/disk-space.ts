@@ -278,8 +278,8 @@ function isDelete(call: Call): boolean {
 }
 
 /**
- * True for an empty owner row or due row, with which the Redis gateway releases the elements of a deleted collection
- * (redis/keyspace/ownership.ts). These rows may lie in another region than the key, which then sees no delete beside
+ * True for an empty parent row or due row, with which the Redis gateway releases the elements of a deleted collection
+ * (redis/keyspace/parent-rows.ts). These rows may lie in another region than the key, which then sees no delete beside
  * them.
  */
 function isReleaseRecord({ family, key, value }: Extract<RowOperation, { type: 'put' }>): boolean {

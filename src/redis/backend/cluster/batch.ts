@@ -33,7 +33,7 @@ import { EvaluationTime, STALE_TIME } from '../../../library/client/routing/eval
 import { ManagedAttempt } from '../../../library/client/txn/managed-attempt.js';
 import { Contention } from '../../../library/client/write/contention.js';
 import { CHANGED } from '../../backend.js';
-import { isOwnershipRow } from '../../keyspace/ownership.js';
+import { isParentOrDueRow } from '../../keyspace/parent-rows.js';
 import type { BatchHost } from './batch-host.js';
 import { bytesOf, watcherOf, writeOf } from './batch-write.js';
 import { Decision, type Outcome } from './decision.js';
@@ -360,7 +360,7 @@ function areInOneRegion(jobs: readonly Job[]): boolean {
 
 function storesData({ view }: Outcome): boolean {
   const changes = [...(view?.changes.byName.values() ?? [])];
-  return changes.some(({ key, value }) => value !== undefined && !isOwnershipRow(key));
+  return changes.some(({ key, value }) => value !== undefined && !isParentOrDueRow(key));
 }
 
 function tooManyConflicts(): NokvError {

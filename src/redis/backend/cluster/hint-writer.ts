@@ -1,7 +1,7 @@
 /**
- * Writes the due rows and field due rows of local collections (keyspace/ownership.ts). They lie in another region than
- * their collection, so a command that wrote them itself would need a two-phase commit. This writer collects them after
- * the commit, and sends a few blind writes a second instead.
+ * Writes the due rows and field due rows of local collections (keyspace/parent-rows.ts). They lie in another region
+ * than their collection, so a command that wrote them itself would need a two-phase commit. This writer collects them
+ * after the commit, and sends a few blind writes a second instead.
  *
  * A hint is lost if its write fails or the gateway dies. That only delays background work until the reaper's next
  * round.

@@ -21,7 +21,7 @@ import { KIND_PUT } from '../../../engine/entry.js';
 import { FAMILY_DEFAULT, FAMILY_ELEMENTS } from '../../../engine/key.js';
 import type { EntryReader } from '../../../engine/read/entry-reader.js';
 import { diskUse, hasRoomToSpare } from '../../../engine/write/disk-room.js';
-import { isOwnershipRow } from '../../keyspace/ownership.js';
+import { isParentOrDueRow } from '../../keyspace/parent-rows.js';
 import { EMPTY_KEY } from './layout.js';
 import type { PendingWrites } from './pending.js';
 
@@ -148,5 +148,5 @@ export async function fromReserve<T>(db: Db, work: () => Promise<T>): Promise<T>
 function storesData({ kind, family, key }: BatchOperation): boolean {
   if (kind !== KIND_PUT) return false;
   if (family === FAMILY_ELEMENTS) return true;
-  return family === FAMILY_DEFAULT ? !isOwnershipRow(key as Uint8Array) : key === EMPTY_KEY;
+  return family === FAMILY_DEFAULT ? !isParentOrDueRow(key as Uint8Array) : key === EMPTY_KEY;
 }

@@ -8,7 +8,7 @@ import { putVarint, varintLength } from '../../../base/bytes/codec.js';
 import { pooledBytes } from '../../../base/bytes/pooled-bytes.js';
 import { NO_EXPIRY } from '../../backend.js';
 import type { Collection } from '../../keyspace/collection.js';
-import { fieldDueKey } from '../../keyspace/ownership.js';
+import { fieldDueKey } from '../../keyspace/parent-rows.js';
 import { collectionIdOf } from '../../rows/element-keys.js';
 import { bodyStart, typeOfValue } from '../../rows/head.js';
 import { MemberRows } from './member-rows.js';

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { KIB, MIB } from '../../../../src/base/limits.js';
 import { Prng } from '../../../../src/base/prng.js';
 import type { ClusterClient } from '../../../../src/library/client/index.js';
-import { dueKey, ownerKey } from '../../../../src/redis/keyspace/ownership.js';
+import { dueKey, parentRowKey } from '../../../../src/redis/keyspace/parent-rows.js';
 import { newCollectionId } from '../../../../src/redis/rows/element-keys.js';
 import { SeedHooks } from '../../../../src/tools/sim/hooks.js';
 import { putCall } from '../store-group.js';
@@ -139,7 +139,7 @@ describe('full disks on all stores', () => {
     await world.pass(1000);
     await expect(world.settled(client.put('empty', ''))).rejects.toThrow('no space');
     const id = newCollectionId(1000, () => 0);
-    for (const key of [ownerKey(id), dueKey(1000, id)]) await world.settled(client.put(key, ''));
+    for (const key of [parentRowKey(id), dueKey(1000, id)]) await world.settled(client.put(key, ''));
   });
 
   it('allow restarts and deletes when the reserve has outgrown the free space', async () => {

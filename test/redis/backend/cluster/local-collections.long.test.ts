@@ -21,14 +21,14 @@ import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-ba
 import { HintWriter } from '../../../../src/redis/backend/cluster/hint-writer.js';
 import { openEmbeddedBackend } from '../../../../src/redis/backend/embedded/embedded-backend.js';
 import { Reaper } from '../../../../src/redis/expiry/reaper.js';
-import { dueKey, idOfRow } from '../../../../src/redis/keyspace/ownership.js';
+import { dueKey, idOfRow } from '../../../../src/redis/keyspace/parent-rows.js';
 import {
   type BoundedSpan,
   DUE_ROWS,
   FIELD_DUE_ROWS,
   LOCAL_ELEMENT_ROWS,
-  LOCAL_OWNER_ROWS,
-  OWNER_ROWS,
+  LOCAL_PARENT_ROWS,
+  PARENT_ROWS,
 } from '../../../../src/redis/rows/row-keys.js';
 import { restoreIntoCluster } from '../../../../src/tools/cluster-backup/restore/restore-cluster.js';
 import { ClusterRowSnapshot } from '../../../../src/tools/export/cluster-snapshot.js';
@@ -123,7 +123,7 @@ const clusterExport = () => (exportedLines ??= filledCluster().then(({ exported 
 it('are hidden from scans, and leave older collections readable', async () => {
   const world = await startCluster({ cuts: ['m'], stores: [1], times });
   const { redis, count, reap } = await gatewayOn(world);
-  const owners = async () => [await count(OWNER_ROWS), await count(LOCAL_OWNER_ROWS)];
+  const owners = async () => [await count(PARENT_ROWS), await count(LOCAL_PARENT_ROWS)];
   // A workdir stores its collections as clusters did before cluster version 2.
   const source = await serve();
   await run(source.backend, 0, 'SADD', 'far', ...MEMBERS);
@@ -155,11 +155,11 @@ it('follow their keys through splits, merges and Raft snapshots', async () => {
   // The rows of the other keys lie directly around those of this one.
   await redis('DEL', 'a');
   await reap();
-  expect([await redis('SCARD', KEYS[3]!), await count(LOCAL_OWNER_ROWS)]).toEqual(['30', 7]);
+  expect([await redis('SCARD', KEYS[3]!), await count(LOCAL_PARENT_ROWS)]).toEqual(['30', 7]);
   expect(await redis('SISMEMBER', KEYS[3]!, MEMBERS[0]!)).toBe('1');
   await redis('FLUSHALL');
   await reap();
-  expect([await count(LOCAL_ELEMENT_ROWS), await count(LOCAL_OWNER_ROWS)]).toEqual([0, 0]);
+  expect([await count(LOCAL_ELEMENT_ROWS), await count(LOCAL_PARENT_ROWS)]).toEqual([0, 0]);
 });
 
 it('are cleaned up although their hints were lost', async () => {
@@ -175,7 +175,7 @@ it('are cleaned up although their hints were lost', async () => {
   restore();
   await world.pass(15_000);
   const counts = () =>
-    Promise.all([LOCAL_OWNER_ROWS, DUE_ROWS, FIELD_DUE_ROWS].map((span) => countRows(backend, span)));
+    Promise.all([LOCAL_PARENT_ROWS, DUE_ROWS, FIELD_DUE_ROWS].map((span) => countRows(backend, span)));
   expect(await world.settled(counts())).toEqual([3, 1, 0]);
   const reaper = new Reaper(backend, env.clock, env.log);
   // The round takes two steps over these regions.
@@ -185,12 +185,12 @@ it('are cleaned up although their hints were lost', async () => {
   expect(await redis('HLEN', 'a')).toBe('15');
 });
 
-it('keep their elements if a stale due row arrives before their owner row, as in an ingest', async () => {
+it('keep their elements if a stale due row arrives before their parent row, as in an ingest', async () => {
   const world = await startCluster({ stores: [1], times });
   const { backend, redis, count, reap } = await gatewayOn(world);
   await redis('HSET', 'a', ...MEMBERS);
   const elements = await count(LOCAL_ELEMENT_ROWS);
-  const [owner] = (await world.settled(backend.listRows(LOCAL_OWNER_ROWS, 1))).keys as [Uint8Array];
+  const [owner] = (await world.settled(backend.listRows(LOCAL_PARENT_ROWS, 1))).keys as [Uint8Array];
   const withoutOwner = (view: View): void => {
     view.deleteRow(owner);
     view.putRow(dueKey(1, idOfRow(owner)), new Uint8Array(0));
@@ -209,7 +209,7 @@ it('get the place of their real key when an import builds them under a temporary
   for (let i = 0; i < 3; i++) writer.add({ type: 'hash', name: Buffer.from(`${i}`), value: Buffer.alloc(2 ** 20) });
   writer.end();
   await world.settled(writer.finish());
-  const { keys } = await world.settled(backend.listRows(LOCAL_OWNER_ROWS, 10));
+  const { keys } = await world.settled(backend.listRows(LOCAL_PARENT_ROWS, 10));
   expect(keys.map((key) => Buffer.from(key).includes('pbig\0\0'))).toEqual([true]);
   expect(await redis('HLEN', 'big')).toBe('3');
 });
