@@ -20,7 +20,7 @@ import type { ViewFlags } from '../tools/decoded-rows/app-view.js';
 import { formatPath } from '../tools/decoded-rows/collections.js';
 import { definedWriterOf, definitionChanged, warnIfDenied, withDefinition } from '../tools/decoded-rows/definitions.js';
 import { openKeyCodec } from '../tools/decoded-rows/open-view.js';
-import { type KeyOwner, ownerOfRawKey, refuseRawWrites } from '../tools/decoded-rows/raw-writes.js';
+import { collectionOfRawKey, type KeyCollection, refuseRawWrites } from '../tools/decoded-rows/raw-writes.js';
 import { mustKnowEncodings, withEncodings } from '../tools/decoded-rows/recorded-encodings.js';
 import { deletePrefix } from '../tools/row-store/delete-prefix.js';
 import { openRowsToRead, openRowsToWrite } from '../tools/row-store/open-rows.js';
@@ -42,7 +42,7 @@ interface Selection {
 interface Counted {
   readonly flags: DelFlags;
   readonly rows: number;
-  readonly dropped: readonly KeyOwner[];
+  readonly dropped: readonly KeyCollection[];
 }
 
 export default class Del extends BaseCommand<typeof Del> {
@@ -158,7 +158,7 @@ export default class Del extends BaseCommand<typeof Del> {
       const [prefix] = (await this.#selection(flags)).stored as [Uint8Array];
       await mustKnowEncodings(store, flags, 'delete', 'keys');
       let rows = 0;
-      const dropped: KeyOwner[] = [];
+      const dropped: KeyCollection[] = [];
       const range = { prefix, columnFamily: flags['column-family'], keysOnly: true };
       // Collections have the same layout in every column family, but only the default one holds definitions.
       const inDefaultFamily = { ...flags, 'column-family': 'default' } as const;
@@ -169,15 +169,15 @@ export default class Del extends BaseCommand<typeof Del> {
           await this.checkInterrupt();
           for (const { key } of page) {
             const isFirst = rows++ === 0;
-            const owner = ownerOfRawKey(inDefaultFamily, key);
-            if (owner === undefined) continue;
+            const found = collectionOfRawKey(inDefaultFamily, key);
+            if (found === undefined) continue;
             // A longer prefix selects only a part of one collection, so its first key stands for all of them.
-            if (isFirst && prefix.length > owner.internalBytes) await refuseRawWrites(store, flags, 'delete', [key]);
-            const isDefinition = range.columnFamily === 'default' && Buffer.compare(key, owner.definitionKey) === 0;
-            if (isDefinition) dropped.push(owner);
+            if (isFirst && prefix.length > found.internalBytes) await refuseRawWrites(store, flags, 'delete', [key]);
+            const isDefinition = range.columnFamily === 'default' && Buffer.compare(key, found.definitionKey) === 0;
+            if (isDefinition) dropped.push(found);
             // The prefix of a collection's plain rows names it, and is one byte shorter than the internal prefix.
-            const isUnnamed = prefix.length < owner.internalBytes - 1;
-            if ((isDefinition || isUnnamed) && !flags['with-collections']) throw coversCollection(owner);
+            const isUnnamed = prefix.length < found.internalBytes - 1;
+            if ((isDefinition || isUnnamed) && !flags['with-collections']) throw coversCollection(found);
           }
         }
       });
@@ -201,7 +201,7 @@ export default class Del extends BaseCommand<typeof Del> {
   }
 }
 
-function coversCollection({ path }: KeyOwner): NokvError {
+function coversCollection({ path }: KeyCollection): NokvError {
   // The record of the root's encodings is stored among the collections, and has no path.
   const what = path.length === 0 ? 'the stored keys of collections' : `the collection ${formatPath(path)}`;
   return new NokvError('NOKV_INVALID', `Cannot delete: the prefix covers ${what}`, {

@@ -107,9 +107,9 @@ export function checked<T>(codec: Codec<T>, isValid: (value: T) => boolean): Cod
 }
 
 /** The codec of a property. It also gets the object that owns the property, and every Codec can serve as one. */
-interface Field<T, Owner> {
-  readonly write: (writer: ByteWriter, value: T, owner: Owner) => void;
-  readonly read: (reader: ByteReader, owner: Owner) => T;
+interface Field<T, Struct> {
+  readonly write: (writer: ByteWriter, value: T, parent: Struct) => void;
+  readonly read: (reader: ByteReader, parent: Struct) => T;
 }
 
 /**
@@ -122,14 +122,14 @@ export type Fields<T> = {
 /** Encodes the fields one after another, without names or separators. */
 export function struct<T>(fields: NoInfer<Fields<T>>): Codec<T> {
   const entries = Object.entries(fields as Record<string, Field<unknown, T>>);
-  const members = entries.map(([name, field]) => ({ name: name as keyof T, field }));
+  const namedFields = entries.map(([name, field]) => ({ name: name as keyof T, field }));
   return {
     write(writer, value) {
-      for (const { name, field } of members) field.write(writer, value[name], value);
+      for (const { name, field } of namedFields) field.write(writer, value[name], value);
     },
     read(reader) {
       const value = {} as T;
-      for (const { name, field } of members) value[name] = field.read(reader, value) as T[keyof T];
+      for (const { name, field } of namedFields) value[name] = field.read(reader, value) as T[keyof T];
       return value;
     },
   };
@@ -139,12 +139,16 @@ export function struct<T>(fields: NoInfer<Fields<T>>): Codec<T> {
  * A field that is encoded only if `isPresent` holds, and otherwise decodes as `fallback`. `isPresent` may use only
  * earlier fields.
  */
-export function when<T, Owner>(isPresent: (owner: Owner) => boolean, codec: Codec<T>, fallback: T): Field<T, Owner> {
+export function when<T, Struct>(
+  isPresent: (parent: Struct) => boolean,
+  codec: Codec<T>,
+  fallback: T,
+): Field<T, Struct> {
   return {
-    write(writer, value, owner) {
-      if (isPresent(owner)) codec.write(writer, value);
+    write(writer, value, parent) {
+      if (isPresent(parent)) codec.write(writer, value);
     },
-    read: (reader, owner) => (isPresent(owner) ? codec.read(reader) : fallback),
+    read: (reader, parent) => (isPresent(parent) ? codec.read(reader) : fallback),
   };
 }
 

@@ -42,7 +42,7 @@ export function wordsOfId(id: string): string[] {
 export function suggestCommand(commands: readonly KnownCommand[], typed: readonly string[]): string[] | undefined {
   const [first = '', second, ...rest] = typed;
   if (typed.indexOf('help') > 0) return ['help', ...typed.filter((word) => word !== 'help')];
-  const owners = commands.filter(({ id }) => id.endsWith(`:${first}`)).map(({ id }) => id);
+  const fullIds = commands.filter(({ id }) => id.endsWith(`:${first}`)).map(({ id }) => id);
   // The verb may come first, as in "list stores". It must not end up as an argument, or "backups remove" would become
   // "del backups".
   const swapped = second === undefined ? undefined : resolve(commands, [second, first], false);
@@ -52,7 +52,7 @@ export function suggestCommand(commands: readonly KnownCommand[], typed: readonl
     typed,
     // These are for "backup-create", and for "restore" without its topic.
     [...first.split(/[-_](.*)/s, 2), ...typed.slice(1)],
-    ...(owners.length === 1 ? [[...(owners[0] ?? '').split(':'), ...typed.slice(1)]] : []),
+    ...(fullIds.length === 1 ? [[...(fullIds[0] ?? '').split(':'), ...typed.slice(1)]] : []),
   ];
   for (const allowsTypos of [false, true]) {
     for (const words of readings) {

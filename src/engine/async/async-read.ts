@@ -75,8 +75,8 @@ const GAP_BYTES_MAX = 16 * KIB;
 
 export class AsyncRead implements Attempt, Requester {
   /**
-   * The owner sets this when it no longer wants the result, so that queued fetches are dropped. `work` must then return
-   * at once.
+   * The caller sets this when it no longer wants the result, so that queued fetches are dropped. `work` must then
+   * return at once.
    */
   isCancelled = false;
   readonly #host: AsyncReadHost;

@@ -10,7 +10,7 @@
 import { Fifo } from '../../base/fifo.js';
 
 interface Claim {
-  readonly owner: object;
+  readonly reader: object;
   readonly bytes: number;
   readonly grant: () => void;
 }
@@ -32,27 +32,27 @@ export class FetchBudget {
   }
 
   /**
-   * Adds `bytes` to what `owner` holds. Returns a promise if the owner has to wait for them. An owner makes one claim
+   * Adds `bytes` to what `reader` holds. Returns a promise if the reader has to wait for them. A reader makes one claim
    * at a time.
    */
-  take(owner: object, bytes: number): Promise<void> | undefined {
-    const isHolder = this.#holders.has(owner);
+  take(reader: object, bytes: number): Promise<void> | undefined {
+    const isHolder = this.#holders.has(reader);
     const isNext = isHolder || (this.#growing.size === 0 && this.#waiting.first === undefined);
-    if (isNext && this.#tryTake(owner, bytes)) return undefined;
+    if (isNext && this.#tryTake(reader, bytes)) return undefined;
     return new Promise((grant) => {
-      if (isHolder) this.#growing.set(owner, { owner, bytes, grant });
-      else this.#waiting.push({ owner, bytes, grant });
+      if (isHolder) this.#growing.set(reader, { reader, bytes, grant });
+      else this.#waiting.push({ reader, bytes, grant });
     });
   }
 
-  /** Gives back everything that `owner` holds. */
-  release(owner: object): void {
-    this.#bytes -= this.#holders.get(owner) ?? 0;
-    this.#holders.delete(owner);
+  /** Gives back everything that `reader` holds. */
+  release(reader: object): void {
+    this.#bytes -= this.#holders.get(reader) ?? 0;
+    this.#holders.delete(reader);
     if (this.#growing.size > 0) this.#serveHolders();
     while (this.#growing.size === 0) {
       const claim = this.#waiting.first;
-      if (claim === undefined || !this.#tryTake(claim.owner, claim.bytes)) return;
+      if (claim === undefined || !this.#tryTake(claim.reader, claim.bytes)) return;
       this.#waiting.shift();
       claim.grant();
     }
@@ -64,16 +64,16 @@ export class FetchBudget {
     for (const claim of this.#growing.values()) if (!this.#tryGrow(claim)) return;
   }
 
-  #tryGrow({ owner, bytes, grant }: Claim): boolean {
-    if (!this.#tryTake(owner, bytes)) return false;
-    this.#growing.delete(owner);
+  #tryGrow({ reader, bytes, grant }: Claim): boolean {
+    if (!this.#tryTake(reader, bytes)) return false;
+    this.#growing.delete(reader);
     grant();
     return true;
   }
 
-  #tryTake(owner: object, bytes: number): boolean {
-    if (this.#bytes + bytes > this.#bytesMax && (this.#oldest() ?? owner) !== owner) return false;
-    this.#holders.set(owner, (this.#holders.get(owner) ?? 0) + bytes);
+  #tryTake(reader: object, bytes: number): boolean {
+    if (this.#bytes + bytes > this.#bytesMax && (this.#oldest() ?? reader) !== reader) return false;
+    this.#holders.set(reader, (this.#holders.get(reader) ?? 0) + bytes);
     this.#bytes += bytes;
     return true;
   }

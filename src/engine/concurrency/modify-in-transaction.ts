@@ -105,14 +105,14 @@ export class RunningModifies {
  * Returns the new value, or undefined if the row is absent. The result is a promise if the read or `fn` returns one.
  */
 export function modifyInTransaction<X>(
-  owner: Caller & { modifies: RunningModifies | undefined },
+  caller: Caller & { modifies: RunningModifies | undefined },
   transaction: X,
   row: ModifiedRow<X> & OwnKey,
   fn: Modifier,
   options: TxnModifyOptions = {},
 ): unknown {
   const expiry = checkModify(fn, options, NAMES);
-  const modifies = (owner.modifies ??= new RunningModifies());
+  const modifies = (caller.modifies ??= new RunningModifies());
   const mustNotBeCancelled = modifies.cancellationCheck();
   const ownWrite = (): unknown => {
     mustNotBeCancelled();
@@ -121,7 +121,7 @@ export function modifyInTransaction<X>(
   const change = ({ value, expiresAt }: RowEntry, seen: unknown): unknown =>
     whenResolved(
       resultOf(
-        (argument) => row.strayWrites.run(owner, fn, argument),
+        (argument) => row.strayWrites.run(caller, fn, argument),
         () => row.decode(value),
       ),
       (result) => {

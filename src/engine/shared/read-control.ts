@@ -13,9 +13,9 @@ import {
   freeReader,
   HASHES,
   HELD,
+  HOLDER,
   NO_READER,
   numberAt,
-  OWNER,
   PLANS,
   putNumber,
   READER_WORDS,
@@ -183,7 +183,7 @@ export class ReadControl implements IndexGuard {
     const words = this.#words;
     for (let at = SNAPSHOTS; at < RING; at += SNAPSHOT_WORDS) {
       // Until the slot is filled, its old contents may pin more than necessary, which is harmless.
-      if (Atomics.compareExchange(words, at + OWNER, 0, this.#own) !== 0) continue;
+      if (Atomics.compareExchange(words, at + HOLDER, 0, this.#own) !== 0) continue;
       let plans: number;
       do {
         plans = Atomics.load(words, PLANS);
@@ -201,6 +201,6 @@ export class ReadControl implements IndexGuard {
   }
 
   unpin(place: number): void {
-    Atomics.store(this.#words, place + OWNER, 0);
+    Atomics.store(this.#words, place + HOLDER, 0);
   }
 }

@@ -47,7 +47,7 @@ export const NO_READER = READERS + READERS_MAX * READER_WORDS;
 export const SNAPSHOTS = NO_READER + READER_WORDS;
 export const SNAPSHOT_WORDS = 8;
 /** Offsets within a snapshot's slot. */
-export const OWNER = 0;
+export const HOLDER = 0;
 export const SEQ = 1;
 export const CREATED = 3;
 
@@ -72,7 +72,7 @@ export function putNumber(words: Int32Array, at: number, value: number): void {
 /** Frees a reader's slot and its snapshots. */
 export function freeReader(words: Int32Array, at: number): void {
   for (let pin = SNAPSHOTS; pin < RING; pin += SNAPSHOT_WORDS) {
-    Atomics.compareExchange(words, pin + OWNER, at, 0);
+    Atomics.compareExchange(words, pin + HOLDER, at, 0);
   }
   Atomics.store(words, at + HELD, 0);
   Atomics.store(words, at + FILES, 0);

@@ -11,9 +11,9 @@ import {
   freeReader,
   HASHES,
   HELD,
+  HOLDER,
   NO_READER,
   numberAt,
-  OWNER,
   PLANS,
   putNumber,
   READER_WORDS,
@@ -124,7 +124,7 @@ export class WriteControl {
     Atomics.add(words, PLANS, 1);
     const pins: Pin[] = [];
     for (let at = SNAPSHOTS; at < RING; at += SNAPSHOT_WORDS) {
-      if (Atomics.load(words, at + OWNER) === 0) continue;
+      if (Atomics.load(words, at + HOLDER) === 0) continue;
       pins.push({ seq: numberAt(words, at + SEQ), createdMs: numberAt(words, at + CREATED) });
     }
     return pins;

@@ -51,29 +51,29 @@ const textOf = (key: Uint8Array): string => Buffer.from(key).toString('latin1');
  * Names the transaction of a lock. The primary key is part of the name, because a client can send the startTs of
  * another client.
  */
-const ownerName = ({ startTs, primaryFamily, primaryKey }: LockRecord): string =>
+const transactionName = ({ startTs, primaryFamily, primaryKey }: LockRecord): string =>
   `${startTs} ${primaryFamily} ${textOf(primaryKey)}`;
 
 /** @throws CorruptionError, FormatError, IoError */
 export function decideLocks(db: LockSource): DecidedLocks {
   const [all, reader] = [readLocks(db), db.entryReader()];
-  /** The commitTs by `ownerName`. It is 0 after a rollback. */
+  /** The commitTs by `transactionName`. It is 0 after a rollback. */
   const outcomes = new Map<string, number>();
-  /** The startTs of each transaction without a commit record, by `ownerName`. */
+  /** The startTs of each transaction without a commit record, by `transactionName`. */
   const open = new Map<string, number>();
   for (const lock of all) {
-    const [owner, { startTs, primaryFamily, primaryKey }] = [ownerName(lock), lock];
-    if (outcomes.has(owner) || open.has(owner)) continue;
+    const [transaction, { startTs, primaryFamily, primaryKey }] = [transactionName(lock), lock];
+    if (outcomes.has(transaction) || open.has(transaction)) continue;
     // The time of 1 ms makes the read ignore the expiry of the record, which is meant only for compaction.
     const bytes = reader.get(commitRecordsOf(primaryFamily), primaryKey, 1, startTs);
     const record = bytes && decodeCommitRecord(bytes, db.workdir);
-    if (record?.startTs === startTs) outcomes.set(owner, record.commitTs);
-    else open.set(owner, startTs);
+    if (record?.startTs === startTs) outcomes.set(transaction, record.commitTs);
+    else open.set(transaction, startTs);
   }
   for (const family of open.size === 0 ? [] : ROW_FAMILIES) findCommits(db, family, open, outcomes);
   const writes = all.flatMap((lock) => {
     const { family, key, value, expiresAt } = lock;
-    const version = outcomes.get(ownerName(lock)) ?? 0;
+    const version = outcomes.get(transactionName(lock)) ?? 0;
     // A key with a version at or above commitTs was locked by a delayed duplicate of the prewrite
     // (raftstore/txn/resolve-lock.ts).
     if (version === 0 || reader.newestVersion(family, key) >= version) return [];
@@ -81,7 +81,7 @@ export function decideLocks(db: LockSource): DecidedLocks {
       ? { kind: KIND_DELETE, family, key, value: EMPTY_BYTES, expiresAt: 0, version }
       : { kind: KIND_PUT, family, key, value, expiresAt, version };
   });
-  return { all, writes, undecided: all.filter((lock) => !outcomes.has(ownerName(lock))) };
+  return { all, writes, undecided: all.filter((lock) => !outcomes.has(transactionName(lock))) };
 }
 
 /**
@@ -89,12 +89,12 @@ export function decideLocks(db: LockSource): DecidedLocks {
  * locked here.
  */
 export function locksInDoubt({ undecided }: DecidedLocks): StoredLock[] {
-  const owners = new Set(undecided.map(ownerName));
+  const transactions = new Set(undecided.map(transactionName));
   for (const lock of undecided) {
     const isPrimary = lock.family === lock.primaryFamily && textOf(lock.key) === textOf(lock.primaryKey);
-    if (isPrimary) owners.delete(ownerName(lock));
+    if (isPrimary) transactions.delete(transactionName(lock));
   }
-  return undecided.filter((lock) => owners.has(ownerName(lock)));
+  return undecided.filter((lock) => transactions.has(transactionName(lock)));
 }
 
 function readLocks(db: LockSource): StoredLock[] {
@@ -122,18 +122,18 @@ function findCommits(
   open: ReadonlyMap<string, number>,
   outcomes: Map<string, number>,
 ): void {
-  const locked = new Map<string, { readonly owner: string; readonly version: number }>();
+  const locked = new Map<string, { readonly transaction: string; readonly version: number }>();
   const oldest = [...open.values()].reduce((a, b) => Math.min(a, b));
   for (const { key, value, version } of changesOf(db, locksOf(family), ALL_KEYS, oldest - 1, SEQ_MAX)) {
     const name = textOf(key);
     const before = locked.get(name);
-    const owner = value === undefined ? '' : ownerName(decodeLock(value, db.workdir));
-    if (before?.owner === owner) continue;
+    const transaction = value === undefined ? '' : transactionName(decodeLock(value, db.workdir));
+    if (before?.transaction === transaction) continue;
     locked.delete(name);
-    if (open.has(owner)) locked.set(name, { owner, version });
-    if (before === undefined || outcomes.has(before.owner)) continue;
+    if (open.has(transaction)) locked.set(name, { transaction, version });
+    if (before === undefined || outcomes.has(before.transaction)) continue;
     const [commit] = changesOf(db, family, { start: key, end: keyAfter(key) }, before.version, version - 1);
-    if (commit !== undefined) outcomes.set(before.owner, commit.version);
+    if (commit !== undefined) outcomes.set(before.transaction, commit.version);
   }
 }
 

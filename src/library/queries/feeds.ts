@@ -67,10 +67,10 @@ export class SharedChange {
     this.id = change.type === 'deleteRange' ? '' : textOf(change.key);
   }
 
-  /** Returns the result of `derive`, which runs once for each `owner` unless it throws. */
-  once<T>(owner: object, derive: () => T): T {
-    if (!this.#derived.has(owner)) this.#derived.set(owner, derive());
-    return this.#derived.get(owner) as T;
+  /** Returns the result of `derive`, which runs once for each `cacheKey` unless it throws. */
+  once<T>(cacheKey: object, derive: () => T): T {
+    if (!this.#derived.has(cacheKey)) this.#derived.set(cacheKey, derive());
+    return this.#derived.get(cacheKey) as T;
   }
 
   /** Decodes the row of a put. @throws NokvError NOKV_ENCODING */

@@ -15,7 +15,7 @@ import { LargeRead } from '../large-reads/large-read.js';
 import { Steps, type StepsHost, type StepPacer } from '../large-reads/steps.js';
 import { kept, OK, Pushes, RedisError, type Reply, type ReplyPart } from '../protocol/reply.js';
 import { HOLD_BARRIER, HOLD_QUEUE } from './holds.js';
-import { heldBytesOf, type ReplyOwner, ReplyQueue, type ReplySlot } from './reply-queue.js';
+import { heldBytesOf, type ReplyHost, ReplyQueue, type ReplySlot } from './reply-queue.js';
 import type { SessionHost } from './session-host.js';
 
 /** Limits on the replies that may wait for the backend before the session stops taking commands. */
@@ -41,7 +41,7 @@ interface StreamServer {
   readonly stepPacer: StepPacer;
 }
 
-export class Replies implements ReplyOwner {
+export class Replies implements ReplyHost {
   readonly queue = new ReplyQueue();
   readonly #client: RepliedClient;
   readonly #server: SessionHost;
@@ -133,7 +133,7 @@ export class Replies implements ReplyOwner {
 
   #add(reply: Reply, bytes: number, entry: Entry | undefined, isSilent: boolean): ReplySlot {
     const slot = this.#server.slots.take();
-    slot.owner = this;
+    slot.host = this;
     slot.entry = entry;
     slot.protocol = this.#client.protocol;
     slot.reply = reply;

@@ -17,7 +17,7 @@ const POOL_SLOTS_MAX = 8192;
 /** The size limit for the push messages that share one slot. */
 const JOINED_BYTES_MAX = 64 * 1024;
 
-export interface ReplyOwner {
+export interface ReplyHost {
   /** Called when the reply in the slot is ready to be sent. */
   onSettled(slot: ReplySlot): void;
   /** Converts a backend failure to the error reply for the client. */
@@ -26,7 +26,7 @@ export interface ReplyOwner {
 
 export class ReplySlot implements CommitWaiter {
   next: ReplySlot | undefined = undefined;
-  owner: ReplyOwner | undefined = undefined;
+  host: ReplyHost | undefined = undefined;
   entry: TableEntry | undefined = undefined;
   reply: Reply | LargeRead = null;
   protocol: Protocol = 2;
@@ -47,7 +47,7 @@ export class ReplySlot implements CommitWaiter {
     this.onValue = (reply) => {
       this.reply = reply;
       this.isDone = true;
-      this.owner?.onSettled(this);
+      this.host?.onSettled(this);
     };
     this.onError = (error) => this.onCommitFailed(error);
   }
@@ -62,15 +62,15 @@ export class ReplySlot implements CommitWaiter {
   /** Marks the stored reply as ready to be sent. */
   onCommitted(): void {
     this.isDone = true;
-    this.owner?.onSettled(this);
+    this.host?.onSettled(this);
   }
 
   /** Replaces the reply with the error. Push messages of a failed commit are dropped. */
   onCommitFailed(error: unknown): void {
     if (this.reply instanceof Pushes) this.isSilent = true;
-    else this.reply = this.owner?.errorReply(error) ?? null;
+    else this.reply = this.host?.errorReply(error) ?? null;
     this.isDone = true;
-    this.owner?.onSettled(this);
+    this.host?.onSettled(this);
   }
 }
 
@@ -84,7 +84,7 @@ export class SlotPool {
   /** Returns a slot to the pool. Its promise, if it had one, must have settled. */
   give(slot: ReplySlot): void {
     slot.next = undefined;
-    slot.owner = undefined;
+    slot.host = undefined;
     slot.entry = undefined;
     slot.reply = null;
     slot.isDone = false;

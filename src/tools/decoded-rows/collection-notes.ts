@@ -10,12 +10,12 @@ import type { FamilyName } from '../../engine/options.js';
 import type { ShownRange, ViewFlags } from './app-view.js';
 import {
   type CollectionPath,
+  collectionPathOf,
   collectionsIn,
   comparePaths,
   firstRows,
   formatPath,
   isOpenEnded,
-  ownerOf,
   prefixOfPath,
   type ScanSource,
 } from './collections.js';
@@ -124,7 +124,7 @@ async function find(source: ScanSource, parent: CollectionPath, columnFamily: Fa
   let [hasMore, hasStrays] = [false, false];
   for await (const stored of collectionsIn(source, parent, columnFamily)) {
     hasStrays ||= stored === undefined;
-    const path = stored && ownerOf(stored);
+    const path = stored && collectionPathOf(stored);
     if (path === undefined || [parent, ...paths].some((seen) => comparePaths(seen, path) === 0)) continue;
     hasMore = paths.length === NAMED_MAX;
     if (hasMore) break;

@@ -40,7 +40,7 @@ export function prefixOfRows({ collection = [], isDefined }: EncodingFlags): Uin
  * A defined collection is stored as nested collections. For the path of such a part, this returns that of the defined
  * collection. The metadata rows of a key space belong to it in the same way.
  */
-export function ownerOf(path: CollectionPath): CollectionPath {
+export function collectionPathOf(path: CollectionPath): CollectionPath {
   if (path.at(-1) === METADATA_NAME) return path.slice(0, -1);
   return path.length > 1 && isInternalName(path.at(-1) as string) ? path.slice(0, -1) : path;
 }
@@ -120,7 +120,7 @@ export async function listCollections(
   const listed = new Map<string, ListedCollection>();
   for await (const stored of collectionsIn(source, [], columnFamily)) {
     if (stored !== undefined && stored.at(-1) !== METADATA_NAME) {
-      const path = ownerOf(stored);
+      const path = collectionPathOf(stored);
       const id = JSON.stringify(path);
       const isDefined = stored[path.length] === META_NAME;
       if (isDefined || !listed.has(id)) listed.set(id, { path, isDefined });

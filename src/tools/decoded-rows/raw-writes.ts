@@ -7,14 +7,14 @@ import { NokvError } from '../../base/errors.js';
 import { splitCollectionKey } from '../../base/rows/collection-key.js';
 import { definitionKeyOf, internalPrefixOf } from '../../library/indexes/format/layout.js';
 import type { ViewFlags } from './app-view.js';
-import { type CollectionPath, formatPath, ownerOf } from './collections.js';
+import { type CollectionPath, collectionPathOf, formatPath } from './collections.js';
 import { type DefinitionSource, readDefinition } from './definitions.js';
 
 /**
  * The collection of a stored key. The key is internal if it can be a row, an index entry or the definition of a defined
  * collection.
  */
-export interface KeyOwner {
+export interface KeyCollection {
   readonly path: CollectionPath;
   readonly isInternal: boolean;
   readonly definitionKey: Uint8Array;
@@ -26,11 +26,11 @@ export interface KeyOwner {
  * Returns undefined for a key outside all collections, and if the flags do not address the stored keys of the default
  * family.
  */
-export function ownerOfRawKey(flags: ViewFlags, key: Uint8Array): KeyOwner | undefined {
+export function collectionOfRawKey(flags: ViewFlags, key: Uint8Array): KeyCollection | undefined {
   if (flags.collection !== undefined || (flags['column-family'] ?? 'default') !== 'default') return undefined;
   const split = splitCollectionKey(key);
   if (split === undefined) return undefined;
-  const path = ownerOf(split.names);
+  const path = collectionPathOf(split.names);
   const isInternal = path.length < split.names.length;
   const partBytes = isInternal ? Buffer.byteLength(split.names.at(-1) as string) + 1 : 0;
   // For an internal key, the last byte differs from that of the plain prefix. Both functions below replace it.
@@ -51,11 +51,11 @@ export async function refuseRawWrites(
   keys: readonly Uint8Array[],
 ): Promise<void> {
   for (const key of keys) {
-    const owner = ownerOfRawKey(flags, key);
-    if (owner === undefined || (verb === 'delete' && !owner.isInternal)) continue;
-    const definition = await readDefinition(source, owner.definitionKey);
+    const found = collectionOfRawKey(flags, key);
+    if (found === undefined || (verb === 'delete' && !found.isInternal)) continue;
+    const definition = await readDefinition(source, found.definitionKey);
     if (definition === undefined || definition === 'denied') continue;
-    const collection = formatPath(owner.path);
+    const collection = formatPath(found.path);
     throw new NokvError(
       'NOKV_INVALID',
       `Cannot ${verb} a stored key of the defined collection ${collection}: that would bypass its indexes`,

@@ -18,9 +18,9 @@ const asText = (bound = ''): string => bound.replace(/^hex:/, '\\x68ex:');
 /** Returns the settings by names such as "addr of store 2". */
 export function settingsOf(topology: Topology): Settings {
   const settings: Record<string, string> = { cluster_id: topology.cluster_id };
-  const add = (owner: string, fields: Record<string, string | undefined>): void => {
+  const add = (subject: string, fields: Record<string, string | undefined>): void => {
     for (const [name, value] of Object.entries(fields)) {
-      if (value !== undefined) settings[`${name} of ${owner}`] = value;
+      if (value !== undefined) settings[`${name} of ${subject}`] = value;
     }
   };
   const placeOf = (node: { address: string; listen: string; workdir: string | undefined }) => ({

@@ -65,20 +65,20 @@ export async function checkClaim(env: Env, pd: PdAccess, own: ClusterRecord): Pr
  */
 export async function claimPd(env: Env, pd: PdAccess, claimant: Claimant): Promise<void> {
   if (predatesIdentities(claimant.record)) return;
-  const owner = await atLeader(env, pd, async (session, leader) => {
-    const readOwner = async (): Promise<number> => (await session.call('record', leader, READ_RECORD)).record.identity;
-    const earlier = await readOwner();
+  const claimed = await atLeader(env, pd, async (session, leader) => {
+    const readClaim = async (): Promise<number> => (await session.call('record', leader, READ_RECORD)).record.identity;
+    const earlier = await readClaim();
     if (earlier !== 0) return earlier;
     pd.signal?.throwIfAborted();
     try {
       await report(session, leader, claimant);
     } catch (error) {
-      if ((await readOwner()) === 0) throw error;
+      if ((await readClaim()) === 0) throw error;
     }
     // An accepted report is no proof: a PD with the routes of an older cluster accepts it without taking its identity.
-    return readOwner();
+    return readClaim();
   });
-  if (owner !== claimant.record.identity) throw pdIsTaken(pd.addresses, true);
+  if (claimed !== claimant.record.identity) throw pdIsTaken(pd.addresses, true);
 }
 
 /** True for a workdir that was migrated before clusters had identities. PD recognizes such a store by its peer ids. */

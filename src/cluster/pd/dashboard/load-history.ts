@@ -35,7 +35,7 @@ export class LoadHistory {
   /** The slot of the last call of `#advance`. */
   #slot = -1;
 
-  /** `known` has the ids of the cluster's stores as its keys. Its owner keeps it up to date. */
+  /** `known` has the ids of the cluster's stores as its keys. The caller keeps it up to date. */
   constructor(clock: Pick<Clock, 'monotonicMs' | 'nextTurn'>, known: ReadonlyMap<number, unknown>) {
     this.#clock = clock;
     this.#known = known;

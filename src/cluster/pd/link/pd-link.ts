@@ -18,10 +18,10 @@ import { TurnOutbox } from '../../rpc/net/turn-outbox.js';
 import { TIMESTAMPS_MAX } from '../tso/timestamps.js';
 import { PdConnection } from './pd-connection.js';
 import { type MemberMemory, PdMembers } from './pd-members.js';
-import { type PdRequest, type PdRequestOwner, SingleRequest, TimestampRequest } from './pd-request.js';
+import { type PdRequest, type PdRequestHost, SingleRequest, TimestampRequest } from './pd-request.js';
 
 export interface PdLinkOptions {
-  /** The addresses of all PD members, or of some of them if the owner calls `discoverMembers`. */
+  /** The addresses of all PD members, or of some of them if the caller uses `discoverMembers`. */
   readonly addresses: readonly string[];
   /**
    * Returns the identity and credentials of this store. It is a function because the cluster id can change after the
@@ -58,7 +58,7 @@ const HOPS_MAX = 3;
 /** The interval at which the list of members is refreshed. Each new connection also starts with a request for it. */
 const MEMBERS_MS = 5_000;
 
-export class PdLink implements Pd, PdRequestOwner {
+export class PdLink implements Pd, PdRequestHost {
   readonly #env: Env;
   readonly #timestampMs: number;
   readonly #members: PdMembers;

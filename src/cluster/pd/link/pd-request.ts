@@ -9,13 +9,13 @@ import type { PendingRequest } from '../../rpc/net/client-connection.js';
 import type { PdConnection } from './pd-connection.js';
 
 /** Receives the outcome of each attempt, and decides whether and where to retry. */
-export interface PdRequestOwner {
+export interface PdRequestHost {
   answered(request: PdRequest, answer: RpcResponse): void;
   unanswered(request: PdRequest, reason: Error): void;
 }
 
 export abstract class PdRequest implements PendingRequest {
-  readonly #owner: PdRequestOwner;
+  readonly #host: PdRequestHost;
   /** The connection of the current attempt. `askedMs` is when that attempt was sent, in monotonic milliseconds. */
   connection: PdConnection | undefined = undefined;
   askedMs = 0;
@@ -26,8 +26,8 @@ export abstract class PdRequest implements PendingRequest {
   isSettled = false;
   lastFailure: Error | undefined = undefined;
 
-  constructor(owner: PdRequestOwner) {
-    this.#owner = owner;
+  constructor(host: PdRequestHost) {
+    this.#host = host;
   }
 
   /** Builds the call for an attempt, at the time when it is sent. */
@@ -41,11 +41,11 @@ export abstract class PdRequest implements PendingRequest {
   }
 
   onResponse(response: RpcResponse): void {
-    this.#owner.answered(this, response);
+    this.#host.answered(this, response);
   }
 
   onConnectionLost(reason: Error): void {
-    this.#owner.unanswered(this, reason);
+    this.#host.unanswered(this, reason);
   }
 }
 
@@ -57,12 +57,12 @@ export class SingleRequest extends PdRequest {
   readonly reject: (reason: Error) => void;
 
   constructor(
-    owner: PdRequestOwner,
+    host: PdRequestHost,
     call: () => Call,
     resolve: (result: Result) => void,
     reject: (reason: Error) => void,
   ) {
-    super(owner);
+    super(host);
     this.#call = call;
     this.resolve = resolve;
     this.reject = reject;

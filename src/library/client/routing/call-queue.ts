@@ -43,7 +43,7 @@ import { isKeepAlive } from '../../../cluster/rpc/request-cost.js';
 import { Refusals } from './backlog.js';
 import { CallContext, CANCELLED, isOutOfOrder } from './call-context.js';
 import type { IsStuck, Nodes } from './nodes.js';
-import { type CallOwner, type CallPlan, PendingCall } from './pending-call.js';
+import { type CallPlan, PendingCall, type PendingCallHost } from './pending-call.js';
 import { isStaleEpoch } from './results.js';
 import { noRoute } from './routes.js';
 import { type SendHost, SendQueues } from './send-queues.js';
@@ -62,7 +62,7 @@ const BACKOFF_MS_MAX = 200;
  */
 const HOPS_MAX = 3;
 
-export class CallQueue implements CallOwner {
+export class CallQueue implements PendingCallHost {
   readonly clientId: number;
   readonly #env: Env;
   readonly #refusals: Refusals;

@@ -39,7 +39,7 @@ export class Endpoint {
   }
 }
 
-export interface PoolOwner {
+export interface PoolHost {
   /** Returns the identity for the next handshake. */
   identity(): CallerIdentity;
   /** Checks a new connection before the pool accepts it, and throws to reject it. */
@@ -54,13 +54,13 @@ export class ConnectionPool {
   /** The reason for the most recent failed dial or lost connection. */
   lastFailure: Error | undefined = undefined;
   readonly #env: Env;
-  readonly #owner: PoolOwner;
+  readonly #host: PoolHost;
   readonly #outbox: TurnOutbox;
   #isClosed = false;
 
-  constructor(env: Env, owner: PoolOwner) {
+  constructor(env: Env, host: PoolHost) {
     this.#env = env;
-    this.#owner = owner;
+    this.#host = host;
     this.#outbox = new TurnOutbox(env.clock);
   }
 
@@ -115,13 +115,13 @@ export class ConnectionPool {
         this.#env,
         this.#outbox,
         addressOf(address),
-        { ...this.#owner.identity(), ...wanted },
+        { ...this.#host.identity(), ...wanted },
         (_, reason) => this.#onFailure(endpoint, (closeReason = reason)),
       );
       // The node may close the connection in the same turn in which the handshake ends.
       if (closeReason !== undefined) throw closeReason;
       if (this.#isClosed) throw new ClosedError('connect', 'client');
-      this.#owner.admit?.(connection);
+      this.#host.admit?.(connection);
     } catch (error) {
       connection?.caller.close();
       this.#onFailure(endpoint, error);
@@ -130,7 +130,7 @@ export class ConnectionPool {
     endpoint.storeId = connection.caller.node.storeId;
     endpoint.backoff.reset();
     endpoint.connection = connection;
-    this.#owner.onOpen?.(connection);
+    this.#host.onOpen?.(connection);
     return connection;
   }
 

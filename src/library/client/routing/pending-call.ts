@@ -10,7 +10,7 @@ import type { CallContext } from './call-context.js';
 import type { CongestionWindow, WindowEntry } from './congestion-window.js';
 
 /** The queue that owns a call and decides what happens after each attempt. */
-export interface CallOwner {
+export interface PendingCallHost {
   readonly clientId: number;
   nowMs(): number;
   onResponse(pending: PendingCall, answer: RpcResponse): void;
@@ -43,7 +43,7 @@ export class PendingCall implements PendingRequest, WindowEntry {
   readonly clocks: ReadonlyMap<Caller, number> | undefined;
   resolve: (result: Result) => void;
   reject: (error: Error) => void;
-  readonly #owner: CallOwner;
+  readonly #host: PendingCallHost;
   /**
    * The connection of the attempt in flight. `attemptId` identifies the attempt on that connection, so that it can be
    * cancelled.
@@ -68,7 +68,12 @@ export class PendingCall implements PendingRequest, WindowEntry {
   hasSlot = false;
   isSettled = false;
 
-  constructor(owner: CallOwner, what: CallPlan, resolve: (result: Result) => void, reject: (error: Error) => void) {
+  constructor(
+    host: PendingCallHost,
+    what: CallPlan,
+    resolve: (result: Result) => void,
+    reject: (error: Error) => void,
+  ) {
     this.call = what.call;
     this.context = what.context;
     this.bytes = what.bytes;
@@ -79,7 +84,7 @@ export class PendingCall implements PendingRequest, WindowEntry {
     this.clocks = what.clocks;
     this.resolve = resolve;
     this.reject = reject;
-    this.#owner = owner;
+    this.#host = host;
   }
 
   get isRead(): boolean {
@@ -124,13 +129,13 @@ export class PendingCall implements PendingRequest, WindowEntry {
   }
 
   request(caller: Caller): Request {
-    const nowMs = this.#owner.nowMs();
+    const nowMs = this.#host.nowMs();
     this.isSent = true;
     // Attempts that certainly had no effect need no deduplication, so the write counts as new unless one is in doubt.
     const { context } = this;
     if (!context.isInDoubt) context.firstSentMs = nowMs;
     const command = {
-      client: this.#owner.clientId,
+      client: this.#host.clientId,
       number: context.number,
       // If this time were too late, a store that has evicted the id would apply the write a second time.
       sentMs: caller.nodeClockAt(context.firstSentMs, WORST_DRIFT),
@@ -155,10 +160,10 @@ export class PendingCall implements PendingRequest, WindowEntry {
   }
 
   onResponse(response: RpcResponse): void {
-    this.#owner.onResponse(this, response);
+    this.#host.onResponse(this, response);
   }
 
   onConnectionLost(reason: Error): void {
-    this.#owner.onConnectionLost(this, reason);
+    this.#host.onConnectionLost(this, reason);
   }
 }

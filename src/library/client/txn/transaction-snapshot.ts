@@ -67,7 +67,7 @@ export interface SnapshotHost {
 }
 
 /** The transaction, as far as its snapshot knows it. */
-interface Owner {
+interface SnapshotUser {
   readonly isReadOnly: boolean;
   isRunning(): boolean;
   /** True if its function runs again after a conflict. */
@@ -82,16 +82,16 @@ export class TransactionSnapshot {
   /** Undefined until the snapshot is known. */
   at: ReadSnapshot | undefined = undefined;
   readonly #host: SnapshotHost;
-  readonly #owner: Owner;
+  readonly #transaction: SnapshotUser;
   /** Resolves to `at`. It is undefined while no read has begun to take the snapshot. */
   #taking: Promise<ReadSnapshot> | undefined = undefined;
   /** The reads that have returned. It is undefined if the snapshot can no longer move. */
   #reads: ReadSet | undefined;
 
-  constructor(host: SnapshotHost, owner: Owner) {
+  constructor(host: SnapshotHost, transaction: SnapshotUser) {
     this.#host = host;
-    this.#owner = owner;
-    this.#reads = owner.isReadOnly ? new ReadSet() : undefined;
+    this.#transaction = transaction;
+    this.#reads = transaction.isReadOnly ? new ReadSet() : undefined;
   }
 
   get(name: string, family: number, keys: readonly Uint8Array[], contention?: Contention): Promise<ReadValues> {
@@ -126,7 +126,7 @@ export class TransactionSnapshot {
   #readFirst(name: string, family: number, keys: readonly Uint8Array[], contention?: Contention): Promise<ReadValues> {
     let reading!: Promise<ReadValues>;
     const taking = new Promise<ReadSnapshot>((resolve, reject) => {
-      const canRecover = this.#owner.isReadOnly || this.#owner.mayRerun();
+      const canRecover = this.#transaction.isReadOnly || this.#transaction.mayRerun();
       reading = this.#host.readFirst(name, family, keys, contention, resolve, { canRecover });
       reading.then(({ at }) => resolve(at), reject);
     });
@@ -164,7 +164,7 @@ export class TransactionSnapshot {
         if (this.#reads !== undefined && !fits(this.#reads)) this.#reads = undefined;
         return result;
       } catch (error) {
-        if (!hasCode(error, 'NOKV_CHANGED') || !this.#owner.isRunning()) throw error;
+        if (!hasCode(error, 'NOKV_CHANGED') || !this.#transaction.isRunning()) throw error;
         context ??= this.#host.begin(name);
         if (used === this.#taking) {
           if (this.#reads?.size === 0) this.#taking = this.at = undefined;
@@ -190,7 +190,7 @@ export class TransactionSnapshot {
       const at = await this.#host.validate(context, reads.dependencies([], version));
       if (at === undefined) return undefined;
       this.#host.env.simulation?.reach('view moves to a new snapshot');
-      this.#owner.onMove();
+      this.#transaction.onMove();
       this.#adopt(at);
       return at;
     });
@@ -203,7 +203,7 @@ export class TransactionSnapshot {
 
   #adopt(at: ReadSnapshot): void {
     this.at = at;
-    if (this.#owner.isRunning()) this.#owner.hold(at);
+    if (this.#transaction.isRunning()) this.#transaction.hold(at);
   }
 }
 

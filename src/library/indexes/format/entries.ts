@@ -30,7 +30,7 @@ export interface Entry {
   readonly order: string;
   /**
    * The key as a string (see `idOf`), or undefined unless the entry is a claim. Only claims are looked up in maps, to
-   * find their owner.
+   * find their claimant.
    */
   readonly claim: string | undefined;
 }
@@ -300,9 +300,9 @@ export function duplicate(
   keys: CollectionLayout,
   index: LiveIndex,
   stored: Uint8Array,
-  storedOwner: Uint8Array,
+  storedClaimant: Uint8Array,
 ): NokvError {
-  const [key, existingKey] = [keys.shownKey(stored), keys.shownKey(storedOwner)];
+  const [key, existingKey] = [keys.shownKey(stored), keys.shownKey(storedClaimant)];
   return new DuplicateError(
     `Cannot add key ${key} to the unique index "${index.name}": key ${existingKey} has the same ${index.fields.join(' and ')}`,
     {
@@ -310,7 +310,7 @@ export function duplicate(
         collection: keys.name,
         index: index.name,
         key: keyDetail(keys, stored),
-        existingKey: keyDetail(keys, storedOwner),
+        existingKey: keyDetail(keys, storedClaimant),
       },
     },
   );

@@ -239,12 +239,14 @@ async function putEntries(
   }
   const claims = planned.filter(({ entry }) => entry.claim !== undefined);
   const stored = await transaction.getMany(claims.map(({ entry }) => entry.key));
-  const owners = new Map<string, Uint8Array>();
+  const claimants = new Map<string, Uint8Array>();
   for (const [i, { row, own, entry }] of claims.entries()) {
     const claim = entry.claim as string;
-    const owner = owners.get(claim) ?? stored[i];
-    if (owner !== undefined && idOf(owner) !== idOf(own)) throw duplicate(keys, index, row.key, keys.rowKey(owner));
-    owners.set(claim, own);
+    const claimant = claimants.get(claim) ?? stored[i];
+    if (claimant !== undefined && idOf(claimant) !== idOf(own)) {
+      throw duplicate(keys, index, row.key, keys.rowKey(claimant));
+    }
+    claimants.set(claim, own);
   }
   for (const { row, own, entry } of planned) transaction.put(entry.key, own, fixedExpiry(row.expiresAt));
 }

@@ -50,18 +50,20 @@ function sameValue(sources: Unpaired): Finder {
  */
 function sharedFields(sources: Unpaired, targets: Unpaired): Finder {
   const fieldsOf = ({ parts }: Tree): string[] => Array.from(parts, ([name, { id }]) => `${id} ${String(name)}`);
-  const owners = new Map<string, unknown>();
+  const positionOfField = new Map<string, unknown>();
   for (const [position, element] of sources) {
-    for (const field of fieldsOf(element)) owners.set(field, owners.has(field) ? undefined : position);
+    for (const field of fieldsOf(element)) {
+      positionOfField.set(field, positionOfField.has(field) ? undefined : position);
+    }
   }
   const claims = new Map<unknown, { readonly position: unknown; readonly count: number }>();
   for (const [position, element] of targets) {
     const votes = new Map<unknown, number>();
-    for (const owner of fieldsOf(element).map((field) => owners.get(field))) {
-      if (sources.has(owner)) votes.set(owner, (votes.get(owner) ?? 0) + 1);
+    for (const candidate of fieldsOf(element).map((field) => positionOfField.get(field))) {
+      if (sources.has(candidate)) votes.set(candidate, (votes.get(candidate) ?? 0) + 1);
     }
     let best = position;
-    for (const [owner, count] of votes) if (count > (votes.get(best) ?? 0)) best = owner;
+    for (const [candidate, count] of votes) if (count > (votes.get(best) ?? 0)) best = candidate;
     const count = votes.get(best) ?? 0;
     if (count > (claims.get(best)?.count ?? 0)) claims.set(best, { position, count });
   }

@@ -16,7 +16,7 @@ export class DryRun {
   /** The keys of the same collection, whose transactions write nothing. */
   readonly keys: CollectionKeys;
   readonly #prefixes: readonly string[];
-  /** Maps a changed claim to its owner, and a changed row to its value. A deleted key maps to undefined. */
+  /** Maps a changed claim to its claimant, and a changed row to its value. A deleted key maps to undefined. */
   readonly #claims = new Map<string, string | undefined>();
   #bytes = 0;
 
@@ -70,7 +70,7 @@ export class DryRun {
           if (!this.#claims.has(idOf(key))) visit(key, value);
         });
       },
-      put: (key, owner) => this.#write(key, owner),
+      put: (key, claimant) => this.#write(key, claimant),
       del: (key) => this.#write(key, undefined),
     };
     return transaction as ByteTransaction;
@@ -84,15 +84,15 @@ export class DryRun {
   #withClaims(keys: readonly Uint8Array[], stored: readonly (Uint8Array | undefined)[]): (Uint8Array | undefined)[] {
     return keys.map(idOf).map((id, i) => {
       if (!this.#claims.has(id)) return stored[i];
-      const owner = this.#claims.get(id);
-      return owner === undefined ? undefined : Buffer.from(owner, 'latin1');
+      const claimant = this.#claims.get(id);
+      return claimant === undefined ? undefined : Buffer.from(claimant, 'latin1');
     });
   }
 
-  #write(key: Uint8Array, owner: Uint8Array | undefined): void {
+  #write(key: Uint8Array, claimant: Uint8Array | undefined): void {
     const id = idOf(key);
     if (this.isFull || !this.#prefixes.some((prefix) => id.startsWith(prefix))) return;
-    this.#claims.set(id, owner && idOf(owner));
-    this.#bytes += key.length + (owner?.length ?? 0) + BYTES_PER_CLAIM;
+    this.#claims.set(id, claimant && idOf(claimant));
+    this.#bytes += key.length + (claimant?.length ?? 0) + BYTES_PER_CLAIM;
   }
 }

@@ -52,26 +52,26 @@ export class RowClaims {
   }
 
   /**
-   * Prepares `duplicateIn` for the changes of a group of calls, in at most one pass. `owners` has the rows that their
-   * entries name.
+   * Prepares `duplicateIn` for the changes of a group of calls, in at most one pass. `claimants` has the rows that
+   * their entries name.
    */
-  findHolders(changes: readonly Change[], owners: ReadonlyMap<string, string | undefined>): Awaitable<void> {
+  findHolders(changes: readonly Change[], claimants: ReadonlyMap<string, string | undefined>): Awaitable<void> {
     this.#otherHolders.clear();
     const taken = this.#takenBy(changes);
     if (taken.size === 0) return undefined;
-    const otherOwnerOf = (claim: string): string | undefined => {
-      const owner = owners.get(claim);
-      return owner === undefined || this.#known.has(owner) ? undefined : owner;
+    const otherClaimantOf = (claim: string): string | undefined => {
+      const claimant = claimants.get(claim);
+      return claimant === undefined || this.#known.has(claimant) ? undefined : claimant;
     };
     // Most entries are still right, so the rows that they name prove most duplicates.
-    const named = [...taken].flatMap((claim) => otherOwnerOf(claim) ?? []).map((id) => Buffer.from(id, 'latin1'));
+    const named = [...taken].flatMap((claim) => otherClaimantOf(claim) ?? []).map((id) => Buffer.from(id, 'latin1'));
     const reading = this.#access.getEntries([this.#keys.definitionKey, ...named]);
     return andThen(reading, ([definition, ...rows]) => {
       for (const [i, row] of rows.entries()) if (row !== undefined) this.#visit(named[i] as Buffer, row.value, taken);
       const seen = this.#seenAt(definition?.version ?? 0);
       const isUncertain = (claim: string): boolean =>
         !this.#otherHolders.has(claim) &&
-        (!seen.isComplete || otherOwnerOf(claim) !== undefined || seen.filter.mayHave(claim));
+        (!seen.isComplete || otherClaimantOf(claim) !== undefined || seen.filter.mayHave(claim));
       return [...taken].some(isUncertain) ? this.#pass(taken, seen) : undefined;
     });
   }

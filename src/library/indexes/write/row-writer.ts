@@ -67,7 +67,7 @@ export class IndexedRowWriter {
   #indexes: readonly LiveIndex[] | undefined;
   readonly #rows = new Map<string, RowState>();
   /** Maps a claim to the id of the row that holds it, or to undefined if it is free. */
-  readonly #owners = new Map<string, string | undefined>();
+  readonly #claimants = new Map<string, string | undefined>();
   /** Undefined unless an index has `needsRowCheck`. */
   #rowClaims: RowClaims | undefined;
   /** Undefined unless an index has `each`. */
@@ -98,7 +98,7 @@ export class IndexedRowWriter {
 
   /** The claims of the old and the new rows of all calls so far. */
   get claims(): string[] {
-    return [...this.#owners.keys()];
+    return [...this.#claimants.keys()];
   }
 
   #withInherited(calls: Calls): Calls {
@@ -149,7 +149,7 @@ export class IndexedRowWriter {
       for (let i = 0; i < unread.length; i++) this.#noteStored(indexes, unread[i] as Write, found[i], claims);
       for (const claim of needed.keys()) {
         const own = found[at++]?.value;
-        if (claims.delete(claim) || !this.#owners.has(claim)) this.#noteOwner(claim, own);
+        if (claims.delete(claim) || !this.#claimants.has(claim)) this.#noteClaimant(claim, own);
       }
       const current = indexes === expected ? plans : this.#planAll(indexes, calls, claims);
       return andThen(this.#readHolders(claims, current), () => this.#applyAll(calls, current));
@@ -188,16 +188,16 @@ export class IndexedRowWriter {
     return this.#load?.withField(error) ?? error;
   }
 
-  /** Records a stored row, and adds to `claims` those of its claims whose owner is uncertain. */
+  /** Records a stored row, and adds to `claims` those of its claims whose claimant is uncertain. */
   #noteStored(indexes: readonly LiveIndex[], { key, id }: Write, row: ReadRow | undefined, claims: Claims): void {
     if (row === undefined) return this.#rowClaims?.note(id, NO_ENTRIES);
     const entries = entriesOf(this.#keys, indexes, key, row.value);
     this.#load?.add(entries, this.#isDivisible);
     for (const entry of entries) {
-      if (entry.claim === undefined || this.#owners.has(entry.claim)) continue;
+      if (entry.claim === undefined || this.#claimants.has(entry.claim)) continue;
       // Another row may hold the claim if a backfill has not reached this row, or if the claim's region has seen it
       // expire first.
-      if (entry.index.state === 'ready' && row.expiresAt === 0) this.#owners.set(entry.claim, id);
+      if (entry.index.state === 'ready' && row.expiresAt === 0) this.#claimants.set(entry.claim, id);
       else claims.set(entry.claim, entry.key);
     }
     const expiry = row.ttlMs === undefined ? fixedExpiry(row.expiresAt) : { ttlMs: row.ttlMs };
@@ -226,30 +226,32 @@ export class IndexedRowWriter {
         if (fault !== undefined) return unindexable(keys, index, write.key, value, fault);
       }
       this.#load?.add(entries, this.#isDivisible);
-      for (const { claim, key } of entries) if (claim !== undefined && !this.#owners.has(claim)) claims.set(claim, key);
+      for (const { claim, key } of entries) {
+        if (claim !== undefined && !this.#claimants.has(claim)) claims.set(claim, key);
+      }
     }
     return changes;
   }
 
   /** Reads the entries of the claims, and then the rows if those entries prove nothing. */
   #readHolders(claims: Claims, plans: readonly Plan[]): Awaitable<void> {
-    const reading = this.#readOwners(claims);
+    const reading = this.#readClaimants(claims);
     const rowClaims = this.#rowClaims;
     if (rowClaims === undefined) return reading;
     const changes = plans.flatMap((plan) => (Array.isArray(plan) ? plan : []));
-    return andThen(reading, () => rowClaims.findHolders(changes, this.#owners));
+    return andThen(reading, () => rowClaims.findHolders(changes, this.#claimants));
   }
 
-  #readOwners(claims: Claims): Awaitable<void> {
+  #readClaimants(claims: Claims): Awaitable<void> {
     if (claims.size === 0) return undefined;
     return andThen(this.#transaction.getMany([...claims.values()]), (found) => {
       let i = 0;
-      for (const claim of claims.keys()) this.#noteOwner(claim, found[i++]);
+      for (const claim of claims.keys()) this.#noteClaimant(claim, found[i++]);
     });
   }
 
-  #noteOwner(claim: string, own: Uint8Array | undefined): void {
-    this.#owners.set(claim, own && idOf(this.#keys.rowKey(own)));
+  #noteClaimant(claim: string, own: Uint8Array | undefined): void {
+    this.#claimants.set(claim, own && idOf(this.#keys.rowKey(own)));
   }
 
   #applyCall(writes: readonly Write[], changes: readonly Change[]): Error | undefined {
@@ -288,10 +290,10 @@ export class IndexedRowWriter {
       for (let i = 0; i < entries.length; i++) {
         const { index, claim } = entries[i] as Entry;
         if (claim === undefined || index.needsRowCheck) continue;
-        const stored = this.#owners.get(claim);
+        const stored = this.#claimants.get(claim);
         const isFree = stored === undefined || stored === write.id || batch?.rows.has(stored) === true;
-        const owner = isFree ? batch?.claims.get(claim) : stored;
-        if (owner !== undefined) return duplicate(this.#keys, index, write.key, Buffer.from(owner, 'latin1'));
+        const claimant = isFree ? batch?.claims.get(claim) : stored;
+        if (claimant !== undefined) return duplicate(this.#keys, index, write.key, Buffer.from(claimant, 'latin1'));
         batch?.claims.set(claim, write.id);
       }
     }
@@ -304,8 +306,8 @@ export class IndexedRowWriter {
       const old = before[i] as Entry;
       if (includesEntry(entries, old, i)) continue;
       if (old.claim !== undefined) {
-        if (this.#owners.get(old.claim) !== write.id) continue;
-        this.#owners.set(old.claim, undefined);
+        if (this.#claimants.get(old.claim) !== write.id) continue;
+        this.#claimants.set(old.claim, undefined);
       }
       this.#del(old.key);
     }
@@ -330,19 +332,19 @@ export class IndexedRowWriter {
       const entry = entries[i] as Entry;
       // Only a ready index is sure to have the old entry.
       if (isLasting && entry.index.state === 'ready' && includesEntry(old.entries, entry, i)) continue;
-      // A stored duplicate must leave the entry to its owner. A backfill that has passed the owner would otherwise miss
-      // the duplicate.
+      // A stored duplicate must leave the entry to its claimant. A backfill that has passed the claimant would
+      // otherwise miss the duplicate.
       if (entry.index.needsRowCheck && includesEntry(old.entries, entry, i) && this.#belongsToOther(entry, write)) {
         continue;
       }
       this.#put(entry.key, own, expiry);
-      if (entry.claim !== undefined) this.#owners.set(entry.claim, isExpired ? undefined : write.id);
+      if (entry.claim !== undefined) this.#claimants.set(entry.claim, isExpired ? undefined : write.id);
     }
     this.#setState(write.id, isExpired ? ABSENT : { value, version: 0, expiry, entries });
   }
 
   #belongsToOther({ claim }: Entry, { id }: Write): boolean {
-    return claim !== undefined && (this.#owners.get(claim) ?? id) !== id;
+    return claim !== undefined && (this.#claimants.get(claim) ?? id) !== id;
   }
 
   #del(key: Uint8Array): void {

@@ -9,7 +9,7 @@
  *   set:   four slots, which fill two cache lines and are used from the first one on
  *
  * Lookups compare the whole key, so there are no false positives. Adding to a full set evicts one of its keys, and long
- * keys are not cached. `hash` may be any number that depends only on the key. The owner must report every write, and
+ * keys are not cached. `hash` may be any number that depends only on the key. The caller must report every write, and
  * must clear the cache when changes are undone.
  */
 

@@ -20,7 +20,7 @@ export interface StreamRows {
   readonly trees: TreeRows;
 }
 
-/** A tree whose root is read when it is needed. The owner stores `size`; an empty tree has no row. */
+/** A tree whose root is read when it is needed. The caller stores `size`; an empty tree has no row. */
 export class StoredTree {
   readonly #rows: StreamRows;
   readonly #tag: number;

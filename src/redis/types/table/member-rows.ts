@@ -8,7 +8,7 @@
  *   'n' ref    a long name
  *   'v' ref    a long value
  *
- * The owner keeps `size` in the body of the collection, and saves it. It keeps `bytes` and `added` if it needs them.
+ * The caller keeps `size` in the body of the collection, and saves it. It keeps `bytes` and `added` if it needs them.
  */
 
 import { copyBytes, equalBytes } from '../../../base/bytes/bytes.js';

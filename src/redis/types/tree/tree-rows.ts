@@ -40,7 +40,7 @@ export interface TreeEntry {
 }
 
 export class TreeRows {
-  /** The number of the next new row, below 2^40. The owner of the collection stores it. */
+  /** The number of the next new row, below 2^40. The caller stores it. */
   next: number;
   readonly #collection: Collection;
   #held: Map<number, Uint8Array> | undefined;

@@ -55,15 +55,15 @@ export class KeyAxis {
   readonly positions: readonly number[];
   readonly #indexes: ReadonlyMap<string, number>;
   /** A range that has each bound. */
-  readonly #owners: readonly EncodedRange[];
+  readonly #ranges: readonly EncodedRange[];
 
   /** The bounds of `marks` get positions too, but the marks claim no length. */
   constructor(tables: readonly EncodedRange[], marks: readonly EncodedRange[] = []) {
-    const owners = new Map<string, EncodedRange>();
-    for (const range of [...marks, ...tables]) owners.set(textOf(range.upper), range).set(textOf(range.lower), range);
-    const sorted = [...owners].sort(([a], [b]) => (a < b ? -1 : 1));
+    const ranges = new Map<string, EncodedRange>();
+    for (const range of [...marks, ...tables]) ranges.set(textOf(range.upper), range).set(textOf(range.lower), range);
+    const sorted = [...ranges].sort(([a], [b]) => (a < b ? -1 : 1));
     this.#indexes = new Map(sorted.map(([text], index) => [text, index]));
-    this.#owners = sorted.map(([, range]) => range);
+    this.#ranges = sorted.map(([, range]) => range);
     this.positions = positionsOf(
       sorted.map(([text]) => text),
       tables.map((table) => this.rangeOf(table)),
@@ -81,11 +81,11 @@ export class KeyAxis {
    * default.
    */
   labelOf(index: number): string {
-    const owner = this.#owners[index] as EncodedRange;
-    const keys = reportedRangeOf(owner.lower, owner.upper);
-    const isLower = this.rangeOf(owner).lower === index;
+    const bounded = this.#ranges[index] as EncodedRange;
+    const keys = reportedRangeOf(bounded.lower, bounded.upper);
+    const isLower = this.rangeOf(bounded).lower === index;
     const isEnd = !isLower && keys.is_open_ended === true;
-    const family = ((isLower ? owner.lower : owner.upper)[0] ?? 0) - (isEnd ? 1 : 0);
+    const family = ((isLower ? bounded.lower : bounded.upper)[0] ?? 0) - (isEnd ? 1 : 0);
     const key = isEnd ? '(end)' : keyLabel(isLower ? keys.lower : keys.upper) || '(start)';
     return family === FAMILY_DEFAULT ? key : `${familyLabel(family)}:${key}`;
   }
@@ -173,9 +173,9 @@ function numberOf(bound: string, start: number): number {
 /** Also names the families in which a store keeps the locks and the commit records of transactions. */
 function familyLabel(family: number): string {
   for (const rows of ROW_FAMILIES) {
-    const owner = rows === FAMILY_DEFAULT ? '' : `${familyName(rows)}-`;
-    if (family === locksOf(rows)) return `${owner}txn-locks`;
-    if (family === commitRecordsOf(rows)) return `${owner}txn-commits`;
+    const prefix = rows === FAMILY_DEFAULT ? '' : `${familyName(rows)}-`;
+    if (family === locksOf(rows)) return `${prefix}txn-locks`;
+    if (family === commitRecordsOf(rows)) return `${prefix}txn-commits`;
   }
   return familyName(family);
 }

@@ -21,7 +21,7 @@ import { createNodeEnv } from '../../../env/node-env.js';
 import { isReadableByAll } from '../../../env/private-files.js';
 import type { BackupSurvey, WorkdirSurvey } from '../survey.js';
 import { adviseOnCorruption } from './corruption-advice.js';
-import { ownerOf } from './workdir-overview.js';
+import { usageOf } from './workdir-overview.js';
 import { checkWorkdir } from './workdir.js';
 
 export interface SurveyOptions extends CheckOptions {
@@ -39,7 +39,7 @@ export async function surveyWorkdir(path: string, options: SurveyOptions = {}): 
   const inspection = openInspection(env, path, { withoutCurrent: true });
   try {
     if (!isRestoring) mustHoldFiles(inspection, 'check');
-    const { state, holder } = ownerOf(inspection);
+    const { state, holder } = usageOf(inspection);
     const role = roleOf(inspection);
     listStrays(inspection);
     const problems = isRestoring ? [] : (check?.findings ?? inspection.findings.all);

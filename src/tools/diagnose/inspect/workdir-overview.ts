@@ -70,7 +70,7 @@ export async function readOverview(workdir: string): Promise<WorkdirOverview> {
     let mode: Mode | undefined;
     inspection.findings.attempt(() => (mode = readMode(env.fs, workdir)));
     return {
-      ...ownerOf(inspection),
+      ...usageOf(inspection),
       totalBytes: sumOfStoredBytes(inspection.files),
       format: inspection.manifest.header?.formatVersion,
       newestFormat: FORMAT_VERSION,
@@ -84,7 +84,7 @@ export async function readOverview(workdir: string): Promise<WorkdirOverview> {
 }
 
 /** Returns the process that the LOCK file names, and whether it runs or how it has ended. */
-export function ownerOf(inspection: Inspection): Pick<WorkdirSurvey, 'state' | 'holder'> {
+export function usageOf(inspection: Inspection): Pick<WorkdirSurvey, 'state' | 'holder'> {
   const { env, workdir, manifest, version } = inspection;
   const lock = sightLock(env.fs.join(workdir, LOCK_NAME), env.host);
   if (lock !== undefined) return { state: LOCKED_STATES[lock.state], holder: lock.holder };
