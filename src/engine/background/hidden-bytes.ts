@@ -28,7 +28,7 @@ const FRAGMENTS_MAX = 2048;
 const ENTRIES_MAX = 8192;
 const SEEK_ENTRIES = 128;
 
-type Tables = Pick<TreeVersion, 'runs' | 'levels'>;
+type Tables = Pick<TreeVersion, 'l0' | 'levels'>;
 
 /** A quick check: true if there is a range tombstone, and enough data that it could be worth reclaiming. */
 export function mayHideMuch(tree: TreeVersion, active: LoggedMemtable): boolean {
@@ -70,10 +70,10 @@ export class HiddenBytes {
       if (maxSeq > (pinnedSeqs[0] ?? 0)) isPinned = true;
       else bytes.set(table.meta.fileNumber, hidden);
     };
-    const { runs, levels } = tree;
-    for (const [i, run] of runs.entries()) weigh(run, { runs: runs.slice(i + 1), levels });
+    const { l0, levels } = tree;
+    for (const [i, table] of l0.entries()) weigh(table, { l0: l0.slice(i + 1), levels });
     for (const [i, level] of levels.slice(0, -1).entries()) {
-      const older = { runs: [], levels: levels.slice(i + 1) };
+      const older = { l0: [], levels: levels.slice(i + 1) };
       for (const table of level.tables) weigh(table, older);
     }
     return { bytes, isPinned };
@@ -85,7 +85,7 @@ function hiddenBy(deletes: TombstoneSet, older: Tables, except: readonly Tombsto
   let left = FRAGMENTS_MAX;
   const budget = { entries: ENTRIES_MAX };
   for (const range of deletes.clip(undefined, undefined)) {
-    const tables = [...older.runs, ...older.levels.flatMap((level) => tablesIn(level, range))];
+    const tables = [...older.l0, ...older.levels.flatMap((level) => tablesIn(level, range))];
     for (const table of tables) {
       const average = estimateTableBytes(table, range, except);
       bytes += Math.max(average, valueBytesIn(table, range, except, budget));

@@ -90,15 +90,15 @@ export class GarbageJudge {
 
   /** Returns true if the database is idle and compacting L0 would reclaim enough space. */
   isL0Worth(tree: Tree): boolean {
-    const runs = tablesOf(tree, 0);
-    if (!this.#isIdle || runs.length === 0) return false;
+    const l0 = tablesOf(tree, 0);
+    if (!this.#isIdle || l0.length === 0) return false;
     const below = tree.levels.slice(1).flat();
-    const isHeavy = tablesBytes(runs) >= IDLE_L0_RATIO * tablesBytes(below);
-    if (this.#retention.movesOn !== true) return runs.length > 1 && isHeavy;
+    const isHeavy = tablesBytes(l0) >= IDLE_L0_RATIO * tablesBytes(below);
+    if (this.#retention.movesOn !== true) return l0.length > 1 && isHeavy;
     // Data above the safe point would have to be rewritten again. Entries count as well as bytes, because a delete is
     // smaller than its row.
-    const isPassed = runs.every((run) => run.maxVersion <= this.#retention.keepVersionsFrom);
-    return isPassed && (isHeavy || entriesOf(runs) >= IDLE_L0_RATIO * entriesOf(below));
+    const isPassed = l0.every((table) => table.maxVersion <= this.#retention.keepVersionsFrom);
+    return isPassed && (isHeavy || entriesOf(l0) >= IDLE_L0_RATIO * entriesOf(below));
   }
 
   /**

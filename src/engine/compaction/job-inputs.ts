@@ -1,4 +1,4 @@
-/** The input tables of a job: opened when they are reached; those of a run are closed when it moves on. */
+/** The input tables of a job: opened when they are reached; those of a sorted run are closed when it moves on. */
 
 import type { EncodedRange } from '../../base/key-range.js';
 import { outsideOf } from '../encoded-ranges.js';
@@ -6,7 +6,7 @@ import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { MergingCursor } from '../iterators/merging.js';
 import { type RangeTombstone, RangeTombstones } from '../range-tombstones.js';
 import { sumOfBytes } from '../sst/table-meta.js';
-import { RunCursor } from '../tree/run-cursor.js';
+import { LevelCursor } from '../tree/level-cursor.js';
 import type { CompactionJobInput } from './job-spec.js';
 import type { TableAccess, TableSource } from './table-access.js';
 
@@ -38,7 +38,7 @@ export class JobInputs {
     return new RangeTombstones(list);
   }
 
-  /** A merge: every L0 run by itself, every other level as one run. */
+  /** A merge: every L0 table by itself, every other level as one sorted run. */
   newCursor(): EntryCursor {
     const sources: EntryCursor[] = [];
     const levels = new Map<number, CompactionJobInput[]>();
@@ -49,7 +49,7 @@ export class JobInputs {
     }
     for (const [level, inputs] of levels) {
       if (level === 0) for (const input of inputs) sources.push(this.#tableOf(input).newCursor());
-      else sources.push(this.#runOf(inputs));
+      else sources.push(this.#levelCursorOf(inputs));
     }
     const [only] = sources;
     const cursor = only !== undefined && sources.length === 1 ? only : new MergingCursor(sources);
@@ -67,9 +67,9 @@ export class JobInputs {
    * Returns a cursor over one level. A job only moves forward, so each table is closed as soon as the cursor has passed
    * it.
    */
-  #runOf(inputs: readonly CompactionJobInput[]): RunCursor {
+  #levelCursorOf(inputs: readonly CompactionJobInput[]): LevelCursor {
     let current: CompactionJobInput | undefined;
-    return new RunCursor(
+    return new LevelCursor(
       inputs.map((input) => input.meta),
       (index) => {
         if (current !== undefined) this.#close(current);

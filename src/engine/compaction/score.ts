@@ -16,13 +16,13 @@ import type { Claims } from './claims.js';
 const LEVEL_MULTIPLIER = 8;
 export const LAST_LEVEL = LEVEL_COUNT - 1;
 
-/** The tree as the picker sees it: levels[0] newest run first, the others sorted and disjoint. */
+/** The tree as the picker sees it: levels[0] newest table first, the others sorted and disjoint. */
 export interface Tree {
   readonly levels: readonly (readonly TableMeta[])[];
 }
 
 export interface ScoreOptions {
-  /** L0 runs that start a compaction. */
+  /** L0 tables that start a compaction. */
   readonly l0CompactionTrigger: number;
   /** Largest target of the base level, bytes. */
   readonly baseLevelBytes: number;

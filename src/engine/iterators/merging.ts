@@ -6,7 +6,7 @@
  * overall winner is the current entry. Moving the winner replays the matches on its path only,
  * log2(n) comparisons. When the same source wins twice in a row, the best of the losers on its path
  * (the runner-up) is worked out once, and from then on each further win of that source costs one
- * comparison: in a merge of a large level with small runs this is the usual case.
+ * comparison: in a merge of a large level with small sorted runs this is the usual case.
  *
  * The keys of the sources' current entries are mirrored in `Head` objects, so that comparisons see one
  * shape whatever the sources are. No move allocates.

@@ -190,7 +190,7 @@ export class DeadRanges {
    */
   #isFlushedIntact(flushed: Memtable): boolean {
     return (
-      this.#tree.runs.some((table) => this.#isCopy(table, flushed)) &&
+      this.#tree.l0.some((table) => this.#isCopy(table, flushed)) &&
       flushed.rangeTombstones.length === 0 &&
       this.#memtables.every(({ minEntryVersion }) => minEntryVersion > flushed.maxEntryVersion)
     );

@@ -30,7 +30,7 @@ import { ValueMemory } from '../iterators/value-memory.js';
 import { KeyBuffer } from '../key.js';
 import type { LoggedMemtable } from '../memtable/logged-memtable.js';
 import type { TombstoneSet } from '../range-tombstones.js';
-import type { TombstoneRun } from '../tree/tombstone-run.js';
+import type { LevelTombstones } from '../tree/level-tombstones.js';
 import type { Level, OpenTable, TreeVersion } from '../tree/tree-version.js';
 import { pointerFileNumber, pointerLength, pointerRawLength, pointerStart } from '../value-pointer.js';
 import { VALUE_RECORD_HEADER_BYTES } from '../vlog/format.js';
@@ -81,7 +81,7 @@ export class ReadState {
     for (const table of this.sealed) {
       if (table.memtable.rangeTombstones.length > 0) lists.push(table.rangeTombstones());
     }
-    for (const run of this.tree.tombstones) lists.push(run);
+    for (const ofLevel of this.tree.tombstones) lists.push(ofLevel);
     return lists;
   }
 
@@ -495,9 +495,9 @@ export class PointReader {
     }
     const tree = state.tree;
     if (found && tree.maxVersion < this.#best.version) return true;
-    const runs = tree.runs;
-    for (let i = 0; i < runs.length; i++) {
-      const table = runs[i] as OpenTable;
+    const l0 = tree.l0;
+    for (let i = 0; i < l0.length; i++) {
+      const table = l0[i] as OpenTable;
       if (found && table.meta.maxVersion < this.#best.version) continue;
       found = this.#findInTable(table, key, seqMax, versionMax, found);
     }
@@ -582,8 +582,8 @@ function isCovered(state: ReadState, key: KeyBuffer, entry: LookupResult, seqMax
   const { tombstones } = state.tree;
   const { version, seq } = entry;
   for (let i = 0; i < tombstones.length; i++) {
-    const run = tombstones[i] as TombstoneRun;
-    if (run.covers(key.bytes, 0, key.length, version, seq, seqMax, versionMax)) return true;
+    const ofLevel = tombstones[i] as LevelTombstones;
+    if (ofLevel.covers(key.bytes, 0, key.length, version, seq, seqMax, versionMax)) return true;
   }
   return false;
 }

@@ -17,7 +17,7 @@ import { MergingCursor } from '../iterators/merging.js';
 import { encodeKey, userKeyOf } from '../key.js';
 import type { ReadState } from '../read-state/read-view.js';
 import type { TableMeta } from '../sst/table-meta.js';
-import { RunCursor } from '../tree/run-cursor.js';
+import { LevelCursor } from '../tree/level-cursor.js';
 import type { OpenTable } from '../tree/tree-version.js';
 import type { ValueLogReader } from '../vlog/reader.js';
 
@@ -123,12 +123,12 @@ export class ChangesSince {
     const sources: EntryCursor[] = [active, ...sealed]
       .filter(({ memtable }) => memtable.maxVersion() > above)
       .map(({ memtable }) => memtable.newCursor());
-    for (const { meta, reader } of tree.runs) if (mayHold(meta)) sources.push(reader.newCursor());
+    for (const { meta, reader } of tree.l0) if (mayHold(meta)) sources.push(reader.newCursor());
     for (const { tables } of tree.levels) {
       const some = tables.filter(({ meta }) => mayHold(meta));
       const metas = some.map(({ meta }) => meta);
       const open = (index: number): EntryCursor => (some[index] as OpenTable).reader.newCursor();
-      if (some.length > 0) sources.push(new RunCursor(metas, open));
+      if (some.length > 0) sources.push(new LevelCursor(metas, open));
     }
     return sources;
   }

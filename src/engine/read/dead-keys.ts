@@ -30,7 +30,7 @@ const KEYS_PER_SEEK = 32;
 export class DeadKeys implements DeadKeyObserver {
   listener: ProgressListener | undefined = undefined;
   readonly #state: ReadState;
-  readonly #runs: readonly Level[];
+  readonly #sortedRuns: readonly Level[];
   readonly #tombstones: readonly TombstoneSet[];
   readonly #query: RowQuery;
   /** It starts so that the second dead key tries a seek. */
@@ -40,10 +40,12 @@ export class DeadKeys implements DeadKeyObserver {
   /** The skipped range in which the listener was last called. */
   #reportedSkip: EncodedRange | undefined = undefined;
 
-  /** The sources of the cursor are ranked in this order: the active memtable, the sealed memtables, and `runs`. */
-  constructor(state: ReadState, runs: readonly Level[], tombstones: readonly TombstoneSet[], query: RowQuery) {
+  /**
+   * The sources of the cursor are ranked in this order: the active memtable, the sealed memtables, and `sortedRuns`.
+   */
+  constructor(state: ReadState, sortedRuns: readonly Level[], tombstones: readonly TombstoneSet[], query: RowQuery) {
     this.#state = state;
-    this.#runs = runs;
+    this.#sortedRuns = sortedRuns;
     this.#tombstones = tombstones;
     this.#query = query;
   }
@@ -52,12 +54,12 @@ export class DeadKeys implements DeadKeyObserver {
     if (++this.#count % SKIP_KEYS !== 0) return undefined;
     const { active, sealed, tree } = this.#state;
     const inMemory = rank === 0 ? active : sealed[rank - 1];
-    const run = this.#runs[Math.max(0, rank - 1 - sealed.length)] as Level;
+    const sortedRun = this.#sortedRuns[Math.max(0, rank - 1 - sealed.length)] as Level;
     if (this.#count % CHARGED_KEYS === 0) {
-      const file = inMemory?.logNumber ?? run.metas[run.indexFor(key, start, length)]?.fileNumber;
+      const file = inMemory?.logNumber ?? sortedRun.metas[sortedRun.indexFor(key, start, length)]?.fileNumber;
       if (file !== undefined) tree.deadKeyCosts.add(file, CHARGED_KEYS / KEYS_PER_SEEK);
     }
-    const skip = this.#findSkip(key, start, length, inMemory?.memtable.maxEntryVersion ?? run.maxVersion);
+    const skip = this.#findSkip(key, start, length, inMemory?.memtable.maxEntryVersion ?? sortedRun.maxVersion);
     this.#unreported += SKIP_KEYS;
     // Each skipped range is reported once, because a seek to a later key in it would make every source fetch blocks
     // there again.

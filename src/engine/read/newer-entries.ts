@@ -29,8 +29,8 @@ export function hasNewerEntry(
     if (memtable.maxVersion() <= since) continue;
     if (findsNewer(state, memtable.newCursor(), lower, upper, since, counts)) return true;
   }
-  const { runs, levels } = state.tree;
-  for (const { meta, reader } of [...runs, ...levels.flatMap(({ tables }) => tables)]) {
+  const { l0, levels } = state.tree;
+  for (const { meta, reader } of [...l0, ...levels.flatMap(({ tables }) => tables)]) {
     if (meta.maxVersion <= since) continue;
     const isBeside =
       compareBytes(meta.upper, 0, meta.upper.length, lower, 0, lower.length) <= 0 ||

@@ -16,7 +16,7 @@ import { FlatCursor, type RowQuery } from '../tree/flat-cursor.js';
 import { FlatSource } from '../tree/flat-source.js';
 import { DeadKeys } from './dead-keys.js';
 import { DeadRuns } from './dead-runs.js';
-import { openCursors, runsFor } from './sources.js';
+import { openCursors, sortedRunsFor } from './sources.js';
 
 /**
  * The query sees entries up to `seqMax`, and evaluates expiry at `nowMs`. `options.snapshot` is ignored. @throws
@@ -33,11 +33,11 @@ export function rowQueryOf(options: ScanOptions, seqMax: number, nowMs: number):
 export function openVisible(state: ReadState, query: RowQuery): VisibleCursor {
   state.inDoubt?.checkRange(query);
   const { lower, upper, seqMax, versionMax, nowMs, limit } = query;
-  const runs = runsFor(state.tree, new ScanSpan(lower, upper));
-  state.tree.l0Seeks.count(runs);
-  const merge = new MergingCursor(openCursors(state, runs, limit));
+  const sortedRuns = sortedRunsFor(state.tree, new ScanSpan(lower, upper));
+  state.tree.l0Seeks.count(sortedRuns);
+  const merge = new MergingCursor(openCursors(state, sortedRuns, limit));
   const tombstones = state.rangeTombstones();
-  const dead = new DeadKeys(state, runs, tombstones, query);
+  const dead = new DeadKeys(state, sortedRuns, tombstones, query);
   const deadRuns = new DeadRuns(state, query, dead);
   return new VisibleCursor(merge, {
     lower,
@@ -56,20 +56,27 @@ export function openFlat(state: ReadState, query: RowQuery): FlatCursor {
   state.inDoubt?.checkRange(query);
   const { lower, upper, limit } = query;
   const { entries, l0Seeks } = state.tree;
-  const runs = runsFor(state.tree, new ScanSpan(lower, upper));
+  const sortedRuns = sortedRunsFor(state.tree, new ScanSpan(lower, upper));
   const sources = [FlatSource.ofMemtable(0, state.active.memtable.openCursor())];
   for (const { memtable } of state.sealed) {
     sources.push(FlatSource.ofMemtable(sources.length, memtable.openCursor()));
   }
-  for (const run of runs) {
-    // Assume that the rows are spread over the runs in proportion to their size.
+  for (const sortedRun of sortedRuns) {
+    // Assume that the rows are spread over the sorted runs in proportion to their size.
     const expectedBytes =
       limit === Number.POSITIVE_INFINITY
         ? UNKNOWN_BYTES
-        : Math.floor((Math.max(0, limit - 1) * run.dataBytes) / Math.max(1, entries));
-    sources.push(FlatSource.ofRun(sources.length, run, new BlockFeed(upper, expectedBytes)));
+        : Math.floor((Math.max(0, limit - 1) * sortedRun.dataBytes) / Math.max(1, entries));
+    sources.push(FlatSource.ofSortedRun(sources.length, sortedRun, new BlockFeed(upper, expectedBytes)));
   }
   const tombstones = state.rangeTombstones();
-  const dead = new DeadKeys(state, runs, tombstones, query);
-  return new FlatCursor(sources, tombstones, query, () => l0Seeks.count(runs), dead, new DeadRuns(state, query, dead));
+  const dead = new DeadKeys(state, sortedRuns, tombstones, query);
+  return new FlatCursor(
+    sources,
+    tombstones,
+    query,
+    () => l0Seeks.count(sortedRuns),
+    dead,
+    new DeadRuns(state, query, dead),
+  );
 }

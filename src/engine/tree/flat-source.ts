@@ -20,9 +20,9 @@ export class FlatSource extends BlockCursor {
   /** The rank breaks ties: if two sources hold the identical entry, the merge takes the lower rank first. */
   readonly rank: number;
   readonly #memtable: EntryCursor | undefined;
-  readonly #run: Level | undefined;
+  readonly #sortedRun: Level | undefined;
   readonly #feed: BlockFeed | undefined;
-  /** The table that the feed has open, and its index in the run. */
+  /** The table that the feed has open, and its index in the sorted run. */
   #table: PinnedTable | undefined = undefined;
   #tableAt = -1;
   #block = 0;
@@ -30,13 +30,13 @@ export class FlatSource extends BlockCursor {
   private constructor(
     rank: number,
     memtable: EntryCursor | undefined,
-    run: Level | undefined,
+    sortedRun: Level | undefined,
     feed: BlockFeed | undefined,
   ) {
     super();
     this.rank = rank;
     this.#memtable = memtable;
-    this.#run = run;
+    this.#sortedRun = sortedRun;
     this.#feed = feed;
   }
 
@@ -46,8 +46,8 @@ export class FlatSource extends BlockCursor {
   }
 
   /** The source closes `feed`. It opens a table only when it reaches it. The tables must outlive the source. */
-  static ofRun(rank: number, run: Level, feed: BlockFeed): FlatSource {
-    return new FlatSource(rank, undefined, run, feed);
+  static ofSortedRun(rank: number, sortedRun: Level, feed: BlockFeed): FlatSource {
+    return new FlatSource(rank, undefined, sortedRun, feed);
   }
 
   /** Returns a sentinel that sorts before every entry whose key is at least `key`. It must never be moved. */
@@ -69,10 +69,10 @@ export class FlatSource extends BlockCursor {
       this.#show(memtable);
       return;
     }
-    const run = this.#run as Level;
-    const tableAt = run.indexFor(key, start, length);
+    const sortedRun = this.#sortedRun as Level;
+    const tableAt = sortedRun.indexFor(key, start, length);
     this.valid = false;
-    if (tableAt === run.tables.length) return;
+    if (tableAt === sortedRun.tables.length) return;
     (this.#feed as BlockFeed).restart();
     const index = this.#open(tableAt);
     this.#block = index.find(key, start, length);
@@ -155,10 +155,12 @@ export class FlatSource extends BlockCursor {
     this.valueLength = memtable.valueLength;
   }
 
-  /** Makes a table of the run current, and returns its index. If this throws, the previous table stays current. */
+  /**
+   * Makes a table of the sorted run current, and returns its index. If this throws, the previous table stays current.
+   */
   #open(tableAt: number): BlockIndex {
     if (tableAt !== this.#tableAt) {
-      const { reader, meta } = (this.#run as Level).tables[tableAt] as OpenTable;
+      const { reader, meta } = (this.#sortedRun as Level).tables[tableAt] as OpenTable;
       const table = reader.pin();
       (this.#feed as BlockFeed).open(table);
       this.#table = table;
@@ -180,7 +182,7 @@ export class FlatSource extends BlockCursor {
     let index = (this.#table as PinnedTable).index.blocks;
     this.#block++;
     while (this.#block >= index.count) {
-      if (this.#tableAt + 1 === (this.#run as Level).tables.length) return;
+      if (this.#tableAt + 1 === (this.#sortedRun as Level).tables.length) return;
       index = this.#open(this.#tableAt + 1);
       this.#block = 0;
     }

@@ -14,7 +14,7 @@ import { decodeSizeSamples, type SampleTotals, type SizeSample } from '../sst/si
 import { dataBytes, type TableMeta, valueLogBytes } from '../sst/table-meta.js';
 import type { TableReader } from '../sst/table-reader.js';
 import { DeadKeyCosts } from './dead-key-costs.js';
-import { OverlappingTables, TombstoneRun } from './tombstone-run.js';
+import { LevelTombstones, OverlappingTables } from './level-tombstones.js';
 
 /**
  * The listener is called after this many seeks, or after an eighth of the total if that is more, because a pick takes
@@ -108,12 +108,12 @@ export class Level {
 export class TreeVersion {
   readonly version: Version;
   /** The tables of L0, newest first. */
-  readonly runs: readonly OpenTable[];
+  readonly l0: readonly OpenTable[];
   /** Levels below L0 that hold tables, upper ones first. */
   readonly levels: readonly Level[];
   /**
    * The inputs of a scan: each table of L0, newest first, and then `levels`. If no two tables of L0 overlap, which is
-   * typical when keys grow with time, they form a single run.
+   * typical when keys grow with time, they form a single sorted run.
    */
   readonly sortedRuns: readonly Level[];
   /** The highest version in any table. A read that found a newer entry in a memtable can skip the tree. */
@@ -128,8 +128,8 @@ export class TreeVersion {
   readonly l0Seeks: L0Seeks;
   /** Counts what dead keys cost scans. Each version takes it over from the previous one. */
   readonly deadKeyCosts: DeadKeyCosts;
-  /** The range tombstones of the tables, grouped by sorted run. Runs without tombstones are omitted. */
-  readonly tombstones: readonly TombstoneRun[];
+  /** The range tombstones of the tables, grouped by sorted run. Sorted runs without tombstones are omitted. */
+  readonly tombstones: readonly LevelTombstones[];
   /**
    * The combined range tombstones of L0. The next version reuses them if the L0 tables with tombstones are the same.
    */
@@ -155,21 +155,21 @@ export class TreeVersion {
       return table;
     };
     this.version = version;
-    this.runs = (version.levels[0] ?? []).map(openOf);
-    for (const run of this.runs) run.reader.setLevel(0);
+    this.l0 = (version.levels[0] ?? []).map(openOf);
+    for (const table of this.l0) table.reader.setLevel(0);
     this.levels = version.levels
       .slice(1)
       .map((metas, i) => new Level(i + 1, metas.map(openOf)))
       .filter((level) => level.tables.length > 0);
-    this.sortedRuns = [...sortedRunsOf(this.runs), ...this.levels];
+    this.sortedRuns = [...sortedRunsOf(this.l0), ...this.levels];
     const all = this.tables();
     this.maxVersion = all.reduce((max, table) => Math.max(max, table.meta.maxVersion), 0);
     this.entries = all.reduce((sum, table) => sum + table.meta.entries, 0);
     const known = previous === undefined ? undefined : previous.#overlapping;
-    this.#overlapping = overlapping(this.runs, known);
+    this.#overlapping = overlapping(this.l0, known);
     this.tombstones = [
-      ...(this.#overlapping === undefined ? [] : [new TombstoneRun([this.#overlapping])]),
-      ...tombstoneRuns(this.levels),
+      ...(this.#overlapping === undefined ? [] : [new LevelTombstones([this.#overlapping])]),
+      ...tombstonesByLevel(this.levels),
     ];
     this.diskBytes = this.tables().reduce((sum, { meta }) => sum + meta.bytes + valueLogBytes(meta), 0);
     this.pruning = pruning;
@@ -181,7 +181,7 @@ export class TreeVersion {
 
   /** Every table, upper levels first. */
   tables(): OpenTable[] {
-    return [...this.runs, ...this.levels.flatMap((level) => level.tables)];
+    return [...this.l0, ...this.levels.flatMap((level) => level.tables)];
   }
 
   retain(): void {
@@ -198,30 +198,30 @@ export class TreeVersion {
   }
 }
 
-function tombstoneRuns(levels: readonly Level[]): TombstoneRun[] {
+function tombstonesByLevel(levels: readonly Level[]): LevelTombstones[] {
   return levels
     .map((level) => level.tables.filter((table) => table.meta.rangeTombstones > 0))
     .filter((tables) => tables.length > 0)
-    .map((tables) => new TombstoneRun(tables));
+    .map((tables) => new LevelTombstones(tables));
 }
 
 /** Combines the L0 tables that have range tombstones, if any. Returns `known` if it consists of the same tables. */
-function overlapping(runs: readonly OpenTable[], known: OverlappingTables | undefined): OverlappingTables | undefined {
-  const tables = runs.filter((table) => table.meta.rangeTombstones > 0);
+function overlapping(l0: readonly OpenTable[], known: OverlappingTables | undefined): OverlappingTables | undefined {
+  const tables = l0.filter((table) => table.meta.rangeTombstones > 0);
   if (tables.length === 0) return undefined;
   const isKnown = known?.tables.length === tables.length && tables.every((table, i) => table === known.tables[i]);
   return isKnown ? known : new OverlappingTables(tables);
 }
 
-/** Returns the tables of L0 as one sorted run if they are disjoint, and otherwise as one run each. */
-function sortedRunsOf(runs: readonly OpenTable[]): Level[] {
-  if (runs.length === 0) return [];
-  const tables = [...runs].sort((a, b) => compareArrays(a.meta.lower, b.meta.lower));
+/** Returns the tables of L0 as one sorted run if they are disjoint, and otherwise as one sorted run each. */
+function sortedRunsOf(l0: readonly OpenTable[]): Level[] {
+  if (l0.length === 0) return [];
+  const tables = [...l0].sort((a, b) => compareArrays(a.meta.lower, b.meta.lower));
   for (let i = 1; i < tables.length; i++) {
     const before = tables[i - 1] as OpenTable;
     const table = tables[i] as OpenTable;
     if (compareArrays(before.meta.upper, table.meta.lower) > 0) {
-      return runs.map((run) => new Level(0, [run]));
+      return l0.map((table) => new Level(0, [table]));
     }
   }
   return [new Level(0, tables)];
@@ -241,13 +241,13 @@ class L0Seeks {
   #unreported = 0;
 
   /**
-   * Counts one seek of a cursor that merges the sorted runs with these level numbers. One run would remain after any
-   * compaction.
+   * Counts one seek of a cursor that merges the sorted runs with these level numbers. One sorted run would remain after
+   * any compaction.
    */
-  count(runs: readonly { readonly number: number }[]): void {
+  count(sortedRuns: readonly { readonly number: number }[]): void {
     let l0Runs = 0;
-    for (const { number } of runs) if (number === 0) l0Runs++;
-    const extra = Math.min(l0Runs, runs.length - 1);
+    for (const { number } of sortedRuns) if (number === 0) l0Runs++;
+    const extra = Math.min(l0Runs, sortedRuns.length - 1);
     if (extra > 0) this.add(extra);
   }
 

@@ -31,7 +31,7 @@ async function openRuns(options: OpenOptions = {}) {
     for (let i = 0; i < scans; i++) rows.scan({ limit: 1, reverse }).next();
     await env.clock.run(0);
     while (db.parts.background().isCompacting) await env.clock.nextTurn();
-    return db.parts.tree.current.runs.length;
+    return db.parts.tree.current.l0.length;
   };
   return { db, env, hub, runsAfter };
 }

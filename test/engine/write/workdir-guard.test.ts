@@ -164,7 +164,7 @@ describe.runIf(hasPosix('deleting open files'))('an open database', () => {
       clock.fire();
       await expect(unsynced).rejects.toMatchObject({ outcome: 'unknown' });
       await (when === 'flush' ? db.flush() : db.settle());
-      expect(db.parts.tree.current.runs).toHaveLength(1);
+      expect(db.parts.tree.current.l0).toHaveLength(1);
       await expect(db.put('late', 'x')).rejects.toMatchObject({ code: 'NOKV_READ_ONLY' });
     }
     await db.close();

@@ -151,10 +151,10 @@ describe('a table whose footer is corrupt', () => {
     // Each write fills a memtable, whose table is too large for a merge within L0.
     for (let i = 0; i < 32; i++) expect(await world.write('a', '.'.repeat(40_000))).toBe('done');
     expect(store.failure).toBe('');
-    expect(db.reader.state.tree.runs.length).toBeGreaterThan(8 * triggers.l0StopTrigger);
+    expect(db.reader.state.tree.l0.length).toBeGreaterThan(8 * triggers.l0StopTrigger);
     group.isLost = () => false;
     await world.untilRepaired(600);
-    await group.until(() => db.reader.state.tree.runs.length < 3);
+    await group.until(() => db.reader.state.tree.l0.length < 3);
   });
 });
 

@@ -236,7 +236,7 @@ describe('a repair', () => {
     }
     await world.untilRepaired();
     expect(world.count(2, 'corrupt file salvaged')).toBe(1);
-    await world.group.until(() => world.store(2).db.reader.state.tree.runs.length < 3);
+    await world.group.until(() => world.store(2).db.reader.state.tree.l0.length < 3);
   });
 
   it('starts when the export of a snapshot detects the corruption', async () => {

@@ -4,7 +4,7 @@ import { SEQ_MAX } from '../../../src/base/limits.js';
 import type { Prng } from '../../../src/base/prng.js';
 import { type RangeTombstone, RangeTombstones } from '../../../src/engine/range-tombstones.js';
 import type { TableMeta } from '../../../src/engine/sst/table-meta.js';
-import { OverlappingTables, TombstoneRun } from '../../../src/engine/tree/tombstone-run.js';
+import { LevelTombstones, OverlappingTables } from '../../../src/engine/tree/level-tombstones.js';
 import { repetitions } from '../../support/depth.js';
 import { forSeeds, isCovered, keyName, keyOf } from '../model-entry.js';
 import { tableMeta } from '../table-metas.js';
@@ -55,7 +55,7 @@ function randomTables(random: Prng): Table[] {
 }
 
 /** Lookups in any order give what the tombstones of the tables give. */
-function expectSame(random: Prng, run: TombstoneRun, tables: readonly Table[]): void {
+function expectSame(random: Prng, run: LevelTombstones, tables: readonly Table[]): void {
   const list = tables.flatMap((table) => table.list);
   for (let i = 0; i < 100; i++) {
     const key = keyOf(keyName(random.below(KEYS)));
@@ -70,11 +70,11 @@ function expectSame(random: Prng, run: TombstoneRun, tables: readonly Table[]): 
   }
 }
 
-describe('TombstoneRun', () => {
+describe('LevelTombstones', () => {
   it('covers what the tombstones of its tables cover', () => {
     forSeeds(repetitions(50, 200), (random) => {
       const tables = randomTables(random);
-      expectSame(random, new TombstoneRun(tables), tables);
+      expectSame(random, new LevelTombstones(tables), tables);
     });
   });
 
@@ -86,7 +86,7 @@ describe('TombstoneRun', () => {
         const list = randomList(random, from, to);
         return new Table(keyOf(keyName(from)), keyOf(keyName(to)), list);
       });
-      const run = new TombstoneRun([new OverlappingTables(tables)]);
+      const run = new LevelTombstones([new OverlappingTables(tables)]);
       expectSame(random, run, tables);
       for (const { asked } of tables) expect(asked).toBeLessThanOrEqual(1);
     });
@@ -100,9 +100,9 @@ describe('TombstoneRun', () => {
       const lower = random.chance(1, 4) ? undefined : low;
       const upper = random.chance(1, 4) ? undefined : high;
       const all = new RangeTombstones(tables.flatMap((table) => table.list));
-      expect([...new TombstoneRun(tables).clip(lower, upper)]).toEqual([...all.clip(lower, upper)]);
+      expect([...new LevelTombstones(tables).clip(lower, upper)]).toEqual([...all.clip(lower, upper)]);
       if (lower !== undefined && upper !== undefined && compareArrays(lower, upper) < 0) {
-        expect(new TombstoneRun(tables).overlaps(lower, upper)).toBe(all.overlaps(lower, upper));
+        expect(new LevelTombstones(tables).overlaps(lower, upper)).toBe(all.overlaps(lower, upper));
       }
     });
   });
@@ -113,7 +113,7 @@ describe('TombstoneRun', () => {
       return new Table(keyOf(lower), keyOf(upper), [range]);
     };
     const tables = [of('b', 'c', 5), of('d', 'f', 7)];
-    const run = new TombstoneRun(tables);
+    const run = new LevelTombstones(tables);
     const covers = (key: string, seq: number): boolean =>
       run.covers(keyOf(key), 0, keyOf(key).length, seq, seq, SEQ_MAX, SEQ_MAX);
     expect(covers('a', 1)).toBe(false);

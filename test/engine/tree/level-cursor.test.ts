@@ -5,7 +5,7 @@ import type { Prng } from '../../../src/base/prng.js';
 import { KIND_PUT, NO_EXPIRY } from '../../../src/engine/entry.js';
 import { keySuccessor } from '../../../src/engine/key.js';
 import type { TableMeta } from '../../../src/engine/sst/table-meta.js';
-import { RunCursor } from '../../../src/engine/tree/run-cursor.js';
+import { LevelCursor } from '../../../src/engine/tree/level-cursor.js';
 import { repetitions } from '../../support/depth.js';
 import { ArrayCursor } from '../iterators/array-cursor.js';
 import { moveAtRandom } from '../iterators/random-move.js';
@@ -36,7 +36,7 @@ interface Run {
   readonly all: readonly ModelEntry[];
   readonly tables: readonly TableMeta[];
   readonly open: ArrayCursor[];
-  readonly cursor: RunCursor;
+  readonly cursor: LevelCursor;
 }
 
 function randomEntries(random: Prng): ModelEntry[] {
@@ -58,7 +58,7 @@ function run(all: readonly ModelEntry[]): Run {
     tables.push(tableMeta({ fileNumber: i, lower, upper: keyOf(keyName(i + 2)) }));
   }
   const open: ArrayCursor[] = [];
-  const cursor = new RunCursor(tables, (index) => {
+  const cursor = new LevelCursor(tables, (index) => {
     const table = tables[index] as TableMeta;
     const inside = (entry: ModelEntry): boolean =>
       compareArrays(table.lower, entry.key) <= 0 && compareArrays(entry.key, table.upper) < 0;
@@ -68,7 +68,7 @@ function run(all: readonly ModelEntry[]): Run {
   return { all, tables, open, cursor };
 }
 
-describe('RunCursor', () => {
+describe('LevelCursor', () => {
   it('walks its tables like one sorted array, over empty tables too', () => {
     forSeeds(repetitions(150, 300), (random) => {
       const { all, cursor, open } = run(randomEntries(random));
@@ -93,7 +93,7 @@ describe('RunCursor', () => {
     expect(open.length).toBe(3); // All tables are empty, so the cursor opens the three preceding ones.
   });
 
-  it.each<[string, (cursor: RunCursor) => void]>([
+  it.each<[string, (cursor: LevelCursor) => void]>([
     ['next', (cursor) => cursor.next()],
     ['prev', (cursor) => cursor.prev()],
     ['nextKey', (cursor) => cursor.nextKey()],
@@ -103,7 +103,7 @@ describe('RunCursor', () => {
       tableMeta({ fileNumber, lower: key, upper: keySuccessor(key) }),
     );
     let broken = name === 'prev' ? 0 : 2;
-    const cursor = new RunCursor(tables, (index) => {
+    const cursor = new LevelCursor(tables, (index) => {
       if (index === broken) throw new Error('table: broken');
       return new ArrayCursor([entries[index] as ModelEntry]);
     });
@@ -134,7 +134,7 @@ describe('RunCursor', () => {
   });
 
   it('is not valid without tables', () => {
-    const cursor = new RunCursor([], () => new ArrayCursor([]));
+    const cursor = new LevelCursor([], () => new ArrayCursor([]));
     cursor.first();
     cursor.last();
     const key = keyOf('a');

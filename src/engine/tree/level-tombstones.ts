@@ -3,7 +3,7 @@
  * own tombstones when a read first reaches its range, and keeps that index. So installing a new tree version costs
  * nothing here, however many tombstones exist. The few tables of L0 are combined and treated as one table.
  *
- * The tables must stay open while the run is in use. Lookups do not allocate. The class is single-threaded.
+ * The tables must stay open while the sorted run is in use. Lookups do not allocate. The class is single-threaded.
  */
 
 import { compareArrays, compareBytes, indexAbove } from '../../base/bytes/bytes.js';
@@ -16,7 +16,7 @@ interface Table {
   tombstones(): RangeTombstones;
 }
 
-export class TombstoneRun implements TombstoneSet {
+export class LevelTombstones implements TombstoneSet {
   readonly #tables: readonly Table[];
   readonly #uppers: readonly Uint8Array[];
   /** The maximums over all tables. */

@@ -17,7 +17,7 @@ import { compareArrays, compareBytes, EMPTY_BYTES } from '../../base/bytes/bytes
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import type { TableMeta } from '../sst/table-meta.js';
 
-export class RunCursor implements EntryCursor {
+export class LevelCursor implements EntryCursor {
   valid = false;
   keyBytes = EMPTY_BYTES;
   keyStart = 0;
@@ -104,7 +104,7 @@ export class RunCursor implements EntryCursor {
 
   /** Begins a move from the current entry. */
   #leave(): EntryCursor {
-    assert(this.valid, 'run cursor: this move needs a current entry');
+    assert(this.valid, 'level cursor: this move needs a current entry');
     this.valid = false;
     return this.#cursor as EntryCursor;
   }
@@ -112,7 +112,7 @@ export class RunCursor implements EntryCursor {
   #open(index: number): EntryCursor {
     if (index === this.#at) return this.#cursor as EntryCursor;
     this.close();
-    assert(index < this.#tables.length, 'run cursor: no such table');
+    assert(index < this.#tables.length, 'level cursor: no such table');
     const cursor = this.#openCursor(index);
     this.#cursor = cursor;
     this.#at = index;
@@ -170,6 +170,6 @@ export function firstTableAbove(tables: readonly TableMeta[], key: Uint8Array, s
 function checkDisjoint(tables: readonly TableMeta[]): void {
   for (let i = 1; i < tables.length; i++) {
     const ordered = compareArrays((tables[i - 1] as TableMeta).upper, (tables[i] as TableMeta).lower) <= 0;
-    assert(ordered, 'run cursor: tables overlap');
+    assert(ordered, 'level cursor: tables overlap');
   }
 }
