@@ -24,7 +24,7 @@ import { settleLayout } from '../../base/object-layout.js';
 import { KIND_DELETE, NO_EXPIRY } from '../entry.js';
 import { keySuccessor } from '../key.js';
 import type { TombstoneSet } from '../range-tombstones.js';
-import type { DeadKeyObserver, DeadRunObserver, EntryCursor } from './entry-cursor.js';
+import type { DeadKeyObserver, DeadSpanObserver, EntryCursor } from './entry-cursor.js';
 import type { MergingCursor } from './merging.js';
 
 export interface VisibleCursorOptions {
@@ -41,7 +41,7 @@ export interface VisibleCursorOptions {
   readonly tombstones: readonly TombstoneSet[];
   /** Without these, the cursor steps over every gone key. */
   readonly dead?: DeadKeyObserver;
-  readonly deadRuns?: DeadRunObserver;
+  readonly deadSpans?: DeadSpanObserver;
 }
 
 export class VisibleCursor implements EntryCursor {
@@ -63,7 +63,7 @@ export class VisibleCursor implements EntryCursor {
   isAtGone = false;
 
   readonly #merge: MergingCursor;
-  readonly #deadRuns: DeadRunObserver | undefined;
+  readonly #deadSpans: DeadSpanObserver | undefined;
   readonly #seqMax: number;
   readonly #versionMax: number;
   readonly #nowMs: number;
@@ -82,13 +82,13 @@ export class VisibleCursor implements EntryCursor {
     this.#upper = options.upper;
     this.#tombstones = options.tombstones;
     this.dead = options.dead;
-    this.#deadRuns = options.deadRuns;
+    this.#deadSpans = options.deadSpans;
     settleLayout(VisibleCursor, merge, options);
   }
 
   seek(key: Uint8Array, start: number, length: number): void {
     this.valid = false;
-    this.#deadRuns?.restart(true);
+    this.#deadSpans?.restart(true);
     const lower = this.#lower;
     if (lower !== undefined && compareBytes(key, start, length, lower, 0, lower.length) < 0) {
       this.#merge.seek(lower, 0, lower.length);
@@ -100,7 +100,7 @@ export class VisibleCursor implements EntryCursor {
 
   seekBefore(key: Uint8Array, start: number, length: number): void {
     this.valid = false;
-    this.#deadRuns?.restart(false);
+    this.#deadSpans?.restart(false);
     const upper = this.#upper;
     if (upper !== undefined && compareBytes(key, start, length, upper, 0, upper.length) > 0) {
       this.#merge.seekBefore(upper, 0, upper.length);
@@ -112,7 +112,7 @@ export class VisibleCursor implements EntryCursor {
 
   first(): void {
     this.valid = false;
-    this.#deadRuns?.restart(true);
+    this.#deadSpans?.restart(true);
     const lower = this.#lower;
     if (lower === undefined) this.#merge.first();
     else this.#merge.seek(lower, 0, lower.length);
@@ -121,7 +121,7 @@ export class VisibleCursor implements EntryCursor {
 
   last(): void {
     this.valid = false;
-    this.#deadRuns?.restart(false);
+    this.#deadSpans?.restart(false);
     const upper = this.#upper;
     if (upper === undefined) this.#merge.last();
     else this.#merge.seekBefore(upper, 0, upper.length);
@@ -135,7 +135,7 @@ export class VisibleCursor implements EntryCursor {
       this.#merge.nextKey();
     } else {
       const target = keySuccessor(this.#copyOfKey());
-      this.#deadRuns?.restart(true);
+      this.#deadSpans?.restart(true);
       this.#merge.seek(target, 0, target.length);
     }
     this.#findRow(true);
@@ -145,7 +145,7 @@ export class VisibleCursor implements EntryCursor {
     assert(this.valid, 'visible cursor: prev needs a current entry');
     this.valid = false;
     if (this.#forward) {
-      this.#deadRuns?.restart(false);
+      this.#deadSpans?.restart(false);
       this.#merge.seekBefore(this.#copyOfKey(), 0, this.keyLength);
     } else {
       this.#merge.prev();
@@ -185,7 +185,7 @@ export class VisibleCursor implements EntryCursor {
         if (isForward ? order >= 0 : order < 0) break;
       }
       if (merge.seq > this.#seqMax || merge.version > this.#versionMax) {
-        this.#deadRuns?.end();
+        this.#deadSpans?.end();
         this.dead?.passNewer(merge.keyBytes, merge.keyStart, merge.keyLength);
         merge.next();
       } else if (this.#isGone()) {
@@ -196,13 +196,13 @@ export class VisibleCursor implements EntryCursor {
         break;
       }
     }
-    this.#deadRuns?.end();
+    this.#deadSpans?.end();
   }
 
   #leaveGoneKey(): void {
     const merge = this.#merge;
     const dead = this.dead?.pass(merge.rank, merge.keyBytes, merge.keyStart, merge.keyLength);
-    const target = this.#deadRuns?.pass(merge, merge.keyStart, dead !== undefined);
+    const target = this.#deadSpans?.pass(merge, merge.keyStart, dead !== undefined);
     if (target !== undefined) merge.skipTo(target);
     else if (dead === undefined) merge.nextKey();
     else merge.skipInSource(dead);

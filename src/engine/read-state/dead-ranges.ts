@@ -1,5 +1,5 @@
 /**
- * Remembers the ranges of one read state in which scans have found only dead keys (dead-runs.ts), so that later scans
+ * Remembers the ranges of one read state in which scans have found only dead keys (dead-spans.ts), so that later scans
  * can skip them.
  *
  * Invariant: among the entries of the state's tables, and those that its memtables held at `#marks`, the newest entry

@@ -15,7 +15,7 @@ import { ScanSpan } from '../sst/scan-span.js';
 import { FlatCursor, type RowQuery } from '../tree/flat-cursor.js';
 import { FlatSource } from '../tree/flat-source.js';
 import { DeadKeys } from './dead-keys.js';
-import { DeadRuns } from './dead-runs.js';
+import { DeadSpans } from './dead-spans.js';
 import { openCursors, sortedRunsFor } from './sources.js';
 
 /**
@@ -38,7 +38,7 @@ export function openVisible(state: ReadState, query: RowQuery): VisibleCursor {
   const merge = new MergingCursor(openCursors(state, sortedRuns, limit));
   const tombstones = state.rangeTombstones();
   const dead = new DeadKeys(state, sortedRuns, tombstones, query);
-  const deadRuns = new DeadRuns(state, query, dead);
+  const deadSpans = new DeadSpans(state, query, dead);
   return new VisibleCursor(merge, {
     lower,
     upper,
@@ -47,7 +47,7 @@ export function openVisible(state: ReadState, query: RowQuery): VisibleCursor {
     nowMs,
     tombstones,
     dead,
-    deadRuns,
+    deadSpans,
   });
 }
 
@@ -77,6 +77,6 @@ export function openFlat(state: ReadState, query: RowQuery): FlatCursor {
     query,
     () => l0Seeks.count(sortedRuns),
     dead,
-    new DeadRuns(state, query, dead),
+    new DeadSpans(state, query, dead),
   );
 }

@@ -16,7 +16,7 @@ import { assert, unreachable } from '../../base/assert.js';
 import { compareBytes, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { settleLayout } from '../../base/object-layout.js';
 import { KIND_DELETE, NO_EXPIRY } from '../entry.js';
-import type { DeadKeyObserver, DeadRunObserver, EntryCursor } from '../iterators/entry-cursor.js';
+import type { DeadKeyObserver, DeadSpanObserver, EntryCursor } from '../iterators/entry-cursor.js';
 import { compareKeyMemory, type KeyMemory } from '../iterators/key-memory.js';
 import type { TombstoneSet } from '../range-tombstones.js';
 import { FlatSource } from './flat-source.js';
@@ -57,7 +57,7 @@ export class FlatCursor implements EntryCursor {
   /** True if the cursor has stopped at that limit. Unlike in VisibleCursor, the key fields are not set then. */
   isAtGone = false;
 
-  readonly #deadRuns: DeadRunObserver;
+  readonly #deadSpans: DeadSpanObserver;
   readonly #query: RowQuery;
   readonly #tombstones: readonly TombstoneSet[];
   readonly #onSeek: () => void;
@@ -67,8 +67,8 @@ export class FlatCursor implements EntryCursor {
   readonly #order: FlatSource[];
   /** True if the runner-up is at the same key as the winner. */
   #isKeyShared = false;
-  /** True if `#deadRuns` may have a run that has not ended. */
-  #isInRun = false;
+  /** True if `#deadSpans` may have a span that has not ended. */
+  #isInSpan = false;
   /** True if a range tombstone overlaps the range of the query. Undefined until `skipRows` needs it. */
   #meetsTombstone: boolean | undefined = undefined;
   #isClosed = false;
@@ -83,9 +83,9 @@ export class FlatCursor implements EntryCursor {
     query: RowQuery,
     onSeek: () => void,
     dead: DeadKeyObserver,
-    deadRuns: DeadRunObserver,
+    deadSpans: DeadSpanObserver,
   ) {
-    this.#deadRuns = deadRuns;
+    this.#deadSpans = deadSpans;
     this.dead = dead;
     this.#query = query;
     this.#tombstones = tombstones;
@@ -94,7 +94,7 @@ export class FlatCursor implements EntryCursor {
     this.#sentinel = FlatSource.sentinel(query.upper);
     this.#order = sources.slice();
     this.#order.push(this.#sentinel);
-    settleLayout(FlatCursor, sources, tombstones, query, onSeek, dead, deadRuns);
+    settleLayout(FlatCursor, sources, tombstones, query, onSeek, dead, deadSpans);
   }
 
   first(): void {
@@ -169,7 +169,7 @@ export class FlatCursor implements EntryCursor {
     const order = this.#order;
     this.valid = false;
     this.#onSeek();
-    this.#deadRuns.restart(true);
+    this.#deadSpans.restart(true);
     // This is an insertion sort whose sorted part grows from the end of the array.
     let at = sources.length;
     order[at] = this.#sentinel;
@@ -193,7 +193,7 @@ export class FlatCursor implements EntryCursor {
       const winner = this.#order[0] as FlatSource;
       if (winner === this.#sentinel) break;
       if (winner.seq > seqMax || winner.version > versionMax) {
-        this.#endRun();
+        this.#endSpan();
         this.dead.passNewer(winner.keyBytes, 0, winner.keyLength);
         winner.next();
         this.#reorder(winner);
@@ -208,18 +208,18 @@ export class FlatCursor implements EntryCursor {
         break;
       }
     }
-    if (this.#isInRun) this.#endRun();
+    if (this.#isInSpan) this.#endSpan();
   }
 
-  #endRun(): void {
-    this.#isInRun = false;
-    this.#deadRuns.end();
+  #endSpan(): void {
+    this.#isInSpan = false;
+    this.#deadSpans.end();
   }
 
   #leaveDeadKey(winner: FlatSource): void {
     const dead = this.dead.pass(winner.rank, winner.keyBytes, 0, winner.keyLength);
-    this.#isInRun = true;
-    const target = this.#deadRuns.pass(winner, 0, dead !== undefined);
+    this.#isInSpan = true;
+    const target = this.#deadSpans.pass(winner, 0, dead !== undefined);
     if (target !== undefined) {
       this.#skipTo(target);
       return;

@@ -1,9 +1,9 @@
 /**
- * Follows the runs of dead keys that one cursor passes. It adds long runs to the dead ranges of the read state
+ * Follows the spans of dead keys that one cursor passes. It adds long spans to the dead ranges of the read state
  * (dead-ranges.ts), and tells the cursor when it has entered a known range.
  *
- * A run is a sequence of neighbouring keys whose newest entries the cursor sees, and finds dead. An entry that is too
- * new for the cursor ends the run. Its key may then begin the next run, so a range never includes the key at which it
+ * A span is a sequence of neighbouring keys whose newest entries the cursor sees, and finds dead. An entry that is too
+ * new for the cursor ends the span. Its key may then begin the next span, so a range never includes the key at which it
  * was begun.
  */
 
@@ -13,7 +13,7 @@ import { NokvError } from '../../base/errors.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import { settleLayout } from '../../base/object-layout.js';
 import { KIND_DELETE, NO_EXPIRY } from '../entry.js';
-import type { DeadEntry, DeadKeyObserver, DeadRunObserver } from '../iterators/entry-cursor.js';
+import type { DeadEntry, DeadKeyObserver, DeadSpanObserver } from '../iterators/entry-cursor.js';
 import { MergingCursor } from '../iterators/merging.js';
 import { VisibleCursor } from '../iterators/visible.js';
 import { keySuccessor } from '../key.js';
@@ -47,7 +47,7 @@ class SavedKey {
   }
 }
 
-export class DeadRuns implements DeadRunObserver {
+export class DeadSpans implements DeadSpanObserver {
   readonly #state: ReadState;
   readonly #query: RowQuery;
   readonly #dead: DeadKeyObserver;
@@ -55,13 +55,13 @@ export class DeadRuns implements DeadRunObserver {
   /** The cursor meets every entry that the memtables held at these marks. */
   #marks = NO_MARKS;
   #isForward = true;
-  /** The dead keys since the run began, or since its last skip, and the count at which the next one is sampled. */
+  /** The dead keys since the span began, or since its last skip, and the count at which the next one is sampled. */
   #keys = 0;
   #sampleAt = 0;
   #samples = 0;
   #firstSample: SavedKey | undefined = undefined;
   #lastSample: SavedKey | undefined = undefined;
-  /** The target of the run's last skip. The next range continues from there. */
+  /** The target of the span's last skip. The next range continues from there. */
   #skippedTo: Uint8Array | undefined = undefined;
   /** What a reader must reach in order to agree on all dead keys since the last seek. */
   #seq = 0;
@@ -73,7 +73,7 @@ export class DeadRuns implements DeadRunObserver {
     this.#state = state;
     this.#query = query;
     this.#stride = state.deadRanges.settings.strideKeys;
-    settleLayout(DeadRuns, state, query, dead);
+    settleLayout(DeadSpans, state, query, dead);
   }
 
   restart(isForward: boolean): void {
@@ -104,8 +104,8 @@ export class DeadRuns implements DeadRunObserver {
   }
 
   end(): void {
-    // A skip decodes a block again in each table, which costs as much as about 50 steps. Shorter runs are therefore not
-    // recorded.
+    // A skip decodes a block again in each table, which costs as much as about 50 steps. Shorter spans are therefore
+    // not recorded.
     if (this.#samples > 1 && (this.#skippedTo !== undefined || this.#keys >= this.#stride * this.#stride)) {
       this.#addUpTo((this.#lastSample as SavedKey).boundBehind(this.#isForward));
     }
@@ -129,7 +129,7 @@ export class DeadRuns implements DeadRunObserver {
     const sample =
       this.#samples++ === 0 ? (this.#firstSample ??= new SavedKey()) : (this.#lastSample ??= new SavedKey());
     sample.set(key, start, length);
-    // The range that an earlier scan has recorded for this run begins directly behind the first sample.
+    // The range that an earlier scan has recorded for this span begins directly behind the first sample.
     this.#sampleAt += this.#samples === 1 && this.#skippedTo === undefined ? 1 : this.#stride;
     return undefined;
   }
