@@ -12,7 +12,7 @@ import { shown, tooManyArguments, wrongArity } from '../protocol/error-text.js';
 import { OK, RedisError, type Reply, ReplyMap, ReplySet } from '../protocol/reply.js';
 import { containerCommand } from './session-command.js';
 
-type Run = (client: Client, args: readonly Buffer[]) => Reply | Promise<Reply>;
+type Handler = (client: Client, args: readonly Buffer[]) => Reply | Promise<Reply>;
 
 const LOG_SHOWN = 10;
 const PASSWORD_BITS = 256;
@@ -26,7 +26,7 @@ export const userNameOf = (arg: Buffer | undefined): string => arg?.toString('la
 
 const joined = (rules: readonly string[]): Buffer => Buffer.from(rules.join(' '), 'latin1');
 
-const setuser: Run = (client, args) => {
+const setuser: Handler = (client, args) => {
   const { acl } = client.server;
   if (args.reduce((sum, { length }) => sum + length + 1, 0) > RULES_BYTES_MAX) return RULES_TOO_LARGE;
   const name = userNameOf(args[2]);
@@ -34,7 +34,7 @@ const setuser: Run = (client, args) => {
   return acl.change(client, 'acl|setuser', (catalog) => setUser(acl.env, catalog, name, rules)).then(() => OK);
 };
 
-const deluser: Run = (client, args) => {
+const deluser: Handler = (client, args) => {
   const names = new Set(args.slice(2).map(userNameOf));
   if (names.has(DEFAULT_USER)) return new RedisError("ERR The 'default' user cannot be removed");
   let count = 0;
@@ -58,7 +58,7 @@ const fieldsOf = (selector: Selector): [string, Reply][] => [
   ['channels', joined(channelRulesOf(selector))],
 ];
 
-const getuser: Run = ({ server }, args) => {
+const getuser: Handler = ({ server }, args) => {
   const account = server.acl.accountOf(userNameOf(args[2]));
   if (account === undefined) return null;
   return new ReplyMap([
@@ -69,7 +69,7 @@ const getuser: Run = ({ server }, args) => {
   ]);
 };
 
-const list: Run = ({ server }) =>
+const list: Handler = ({ server }) =>
   server.acl.names().map((name) => {
     const account = server.acl.accountOf(name) as Account;
     return joined([
@@ -81,14 +81,14 @@ const list: Run = ({ server }) =>
     ]);
   });
 
-const cat: Run = (_client, args) => {
+const cat: Handler = (_client, args) => {
   if (args.length > 3) return tooManyArguments('ACL', args);
   if (args.length === 2) return [...CATEGORIES.keys()];
   const ids = CATEGORIES.get(word(args[2]).toLowerCase());
   return ids ?? new RedisError(`ERR Unknown category '${shown(args[2], 128)}'`);
 };
 
-const log: Run = ({ server }, args) => {
+const log: Handler = ({ server }, args) => {
   if (args.length > 3) return tooManyArguments('ACL', args);
   if (word(args[2]) !== 'RESET') {
     return server.acl.log.newest(args.length === 2 ? LOG_SHOWN : integer(args[2]), server.clock.nowMs());
@@ -97,7 +97,7 @@ const log: Run = ({ server }, args) => {
   return OK;
 };
 
-const dryrun: Run = ({ server }, args) => {
+const dryrun: Handler = ({ server }, args) => {
   const account = server.acl.accountOf(userNameOf(args[2]));
   if (account === undefined) return new RedisError(`ERR User '${shown(args[2], 128)}' not found`);
   const call = args.slice(3);
@@ -111,7 +111,7 @@ const dryrun: Run = ({ server }, args) => {
   return account.rights.denialOf(entry.command, call)?.explanation ?? OK;
 };
 
-const genpass: Run = ({ server }, args) => {
+const genpass: Handler = ({ server }, args) => {
   if (args.length > 3) return tooManyArguments('ACL', args);
   const bits = args.length === 2 ? PASSWORD_BITS : integer(args[2]);
   if (bits < 1 || bits > PASSWORD_BITS_MAX) {
@@ -125,7 +125,7 @@ const genpass: Run = ({ server }, args) => {
     .slice(0, Math.ceil(bits / 4));
 };
 
-const SUBCOMMANDS: Subcommands<Run> = {
+const SUBCOMMANDS: Subcommands<Handler> = {
   SETUSER: [-3, setuser],
   DELUSER: [-3, deluser],
   GETUSER: [3, getuser],

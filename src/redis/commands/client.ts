@@ -7,7 +7,7 @@ import { OK, RedisError, type Reply, VerbatimText } from '../protocol/reply.js';
 import { caching, refuseLateTracking, tracking, trackingInfo } from './client-tracking.js';
 import { sessionCommand } from './session-command.js';
 
-type Run = (client: Client, args: readonly Buffer[]) => Reply;
+type Handler = (client: Client, args: readonly Buffer[]) => Reply;
 
 const NAME_BYTES_MAX = 1024;
 
@@ -215,7 +215,7 @@ function setInfo(client: Client, args: readonly Buffer[]): Reply {
   return OK;
 }
 
-const SUBCOMMANDS: Subcommands<Run> = {
+const SUBCOMMANDS: Subcommands<Handler> = {
   ID: [2, (client) => client.id],
   GETNAME: [2, (client) => (client.name === '' ? null : client.name)],
   SETNAME: [

@@ -11,7 +11,7 @@ import { MatchBudget, withinMatchTime } from '../protocol/glob-pattern.js';
 import { RedisError, type Reply, ReplyMap, ReplySet, SimpleString } from '../protocol/reply.js';
 import { scriptableCommand } from './session-command.js';
 
-type Run = (client: CommandCaller, args: readonly Buffer[]) => Reply;
+type Handler = (client: CommandCaller, args: readonly Buffer[]) => Reply;
 
 /** The ten fields of Redis 7. */
 function infoOf({ command }: TableEntry): Reply {
@@ -138,7 +138,7 @@ function getKeysAndFlags(client: CommandCaller, args: readonly Buffer[]): Reply 
   return keysOfCall(client, args).map(([key, flags]) => [key, new ReplySet(flags.map(simple))]);
 }
 
-const SUBCOMMANDS: Subcommands<Run> = {
+const SUBCOMMANDS: Subcommands<Handler> = {
   COUNT: [2, ({ server }) => server.table.entries.length],
   INFO: [-2, info],
   DOCS: [-2, docs],

@@ -8,7 +8,7 @@ import { withinMatchTime } from '../protocol/glob-pattern.js';
 import { OK, RedisError, type Reply, ReplyMap } from '../protocol/reply.js';
 import { sessionCommand } from './session-command.js';
 
-type Run = (client: Client, args: readonly Buffer[]) => Reply | Promise<Reply>;
+type Handler = (client: Client, args: readonly Buffer[]) => Reply | Promise<Reply>;
 
 function get({ server }: Client, args: readonly Buffer[]): Reply {
   return new ReplyMap(withinMatchTime(server, () => server.config.matching(args.slice(2))));
@@ -48,7 +48,7 @@ function resetStatistics({ server }: Client): Reply {
   return OK;
 }
 
-const SUBCOMMANDS: Subcommands<Run> = {
+const SUBCOMMANDS: Subcommands<Handler> = {
   GET: [-3, get],
   SET: [-4, set],
   UNSET: [-3, unset],

@@ -16,7 +16,7 @@ import { AFTER_SUBCOMMAND, keyCommand, READ } from './command-specs.js';
 import { type MemoryMetrics, memoryStats } from './memory-stats.js';
 
 type Value = StringValue | Collection;
-type Run = (keyspace: Keyspace, args: readonly Buffer[]) => Reply;
+type Handler = (keyspace: Keyspace, args: readonly Buffer[]) => Reply;
 
 /** Strings up to this length are `embstr` in Redis. */
 const EMBSTR_BYTES_MAX = 44;
@@ -53,7 +53,7 @@ export function wholeValueOf(keyspace: Keyspace, key: Buffer): Uint8Array | Coll
 }
 
 /** Builds a subcommand that describes an existing key, and replies with nil for a missing one. */
-function ofKey(tell: (value: Value, key: Buffer, keyspace: Keyspace) => Reply): Run {
+function ofKey(tell: (value: Value, key: Buffer, keyspace: Keyspace) => Reply): Handler {
   return (keyspace, args) => {
     const key = args[2] as Buffer;
     const found = valueOf(keyspace, key);
@@ -61,11 +61,11 @@ function ofKey(tell: (value: Value, key: Buffer, keyspace: Keyspace) => Reply): 
   };
 }
 
-function ofAccess(tell: (access: KeyAccess) => Reply): Run {
+function ofAccess(tell: (access: KeyAccess) => Reply): Handler {
   return ofKey((_value, key, { settings, db }) => tell(settings.accessOf(rowKeyOf(db, key))));
 }
 
-const OBJECT: Subcommands<Run> = {
+const OBJECT: Subcommands<Handler> = {
   ENCODING: [3, ofKey(encodingOf)],
   REFCOUNT: [3, ofKey(() => 1)],
   IDLETIME: [3, ofAccess(({ idleSeconds }) => idleSeconds)],
@@ -87,7 +87,7 @@ function usage(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   return size(keyspace, args);
 }
 
-const MEMORY: Subcommands<Run> = {
+const MEMORY: Subcommands<Handler> = {
   USAGE: [-3, usage],
   DOCTOR: [2, () => new VerbatimText('Keys live on disk: memory is bounded by the options of the database.')],
   'MALLOC-STATS': [2, () => new VerbatimText('Stats not supported for the current allocator')],
@@ -101,7 +101,7 @@ const MEMORY: Subcommands<Run> = {
 };
 
 export function objectCommands(figures: () => MemoryMetrics): KeyCommand[] {
-  const memory: Subcommands<Run> = {
+  const memory: Subcommands<Handler> = {
     ...MEMORY,
     STATS: [2, (keyspace) => memoryStats(keyspace, figures())],
   };
@@ -111,7 +111,7 @@ export function objectCommands(figures: () => MemoryMetrics): KeyCommand[] {
   ];
 }
 
-function container(name: string, subcommands: Subcommands<Run>): KeyCommand {
-  const run: Run = (keyspace, args) => subcommand(name, subcommands, args)(keyspace, args);
+function container(name: string, subcommands: Subcommands<Handler>): KeyCommand {
+  const run: Handler = (keyspace, args) => subcommand(name, subcommands, args)(keyspace, args);
   return { ...keyCommand(name, -2, READ, AFTER_SUBCOMMAND, run), subcommands };
 }

@@ -10,7 +10,7 @@ import { ALL_ARGUMENTS, NO_KEYS } from './command-specs.js';
 import { scriptableCommand, sessionCommand } from './session-command.js';
 
 type Query = (asker: CommandCaller, args: readonly Buffer[]) => Reply;
-type Run = (client: Client, args: readonly Buffer[]) => Reply;
+type Handler = (client: Client, args: readonly Buffer[]) => Reply;
 
 /** Returns the client's subscription count for a reply. Shard channels are counted separately. */
 function countOf({ subscriptions }: Client, kind: TopicKind): number {
@@ -19,7 +19,7 @@ function countOf({ subscriptions }: Client, kind: TopicKind): number {
   return kind === 'shard' ? shard.size : channel.size + pattern.size;
 }
 
-function subscribe(command: string, kind: TopicKind): Run {
+function subscribe(command: string, kind: TopicKind): Handler {
   return (client, args) => {
     const { channels } = client.server.broker;
     const names = args.slice(1);
@@ -32,7 +32,7 @@ function subscribe(command: string, kind: TopicKind): Run {
   };
 }
 
-function unsubscribe(command: string, kind: TopicKind): Run {
+function unsubscribe(command: string, kind: TopicKind): Handler {
   return (client, args) => {
     const names =
       args.length > 1

@@ -12,7 +12,7 @@ import { GATEWAY_DOWN } from '../protocol/error-text.js';
 import { NIL_ARRAY, OK, RedisError, type Reply, ReplyMap, SimpleString } from '../protocol/reply.js';
 import { containerCommand } from './session-command.js';
 
-type Run = (client: Client, args: readonly Buffer[]) => Reply | Promise<Reply>;
+type Handler = (client: Client, args: readonly Buffer[]) => Reply | Promise<Reply>;
 type Fields = readonly (readonly [name: string, value: string | number])[];
 
 /** The gateways as this one sees them. */
@@ -70,7 +70,7 @@ function named(
   isWhole: boolean,
   answer: (gateways: Gateways, client: Client) => Reply | Promise<Reply>,
   otherwise: Reply = NO_SUCH_MASTER,
-): Run {
+): Handler {
   return (client, args) =>
     isOurName(client, args)
       ? settledGatewaysOf(client, isWhole).then((gateways) => answer(gateways, client))
@@ -168,7 +168,7 @@ function checkQuorum({ members }: Gateways): Reply {
   return new SimpleString(`OK ${usable} usable Sentinels. Quorum and failover authorization can be reached`);
 }
 
-const SUBCOMMANDS: Subcommands<Run> = {
+const SUBCOMMANDS: Subcommands<Handler> = {
   'GET-MASTER-ADDR-BY-NAME': [3, named(false, ({ primary }) => hostAndPort(primary), NIL_ARRAY)],
   MASTER: [3, named(false, master)],
   MASTERS: [2, masters],

@@ -17,7 +17,7 @@ import { REDIS_VERSION } from './connection.js';
 import { reportedMaster } from './sentinel.js';
 import { containerCommand, scriptableCommand, sessionCommand } from './session-command.js';
 
-type Run = (client: Client, args: readonly Buffer[]) => Reply | Promise<Reply>;
+type Handler = (client: Client, args: readonly Buffer[]) => Reply | Promise<Reply>;
 
 const SLEEP_SECONDS_MAX = 60;
 const SLOWLOG_SHOWN = 10;
@@ -36,7 +36,7 @@ async function save({ server }: Client): Promise<Reply> {
 }
 
 /** Implements a background save by syncing before the reply, so nothing is left to do in the background. */
-function backgroundSave(text: string): Run {
+function backgroundSave(text: string): Handler {
   return async ({ server }, args) => {
     if (args.length > 2 || (args.length === 2 && word(args[1]) !== 'SCHEDULE')) return SYNTAX_ERROR;
     await server.save();
@@ -73,7 +73,7 @@ function wait(client: Client, args: readonly Buffer[]): Reply | Promise<Reply> {
   return waitForReplicas(client, wanted, timeoutMs);
 }
 
-const DEBUG: Subcommands<Run> = {
+const DEBUG: Subcommands<Handler> = {
   SLEEP: [
     3,
     async ({ server }, args) => {
@@ -103,7 +103,7 @@ const DEBUG: Subcommands<Run> = {
   ]),
 };
 
-const SLOWLOG: Subcommands<Run> = {
+const SLOWLOG: Subcommands<Handler> = {
   GET: [
     -2,
     ({ server }, args) => {
@@ -150,7 +150,7 @@ function histograms({ server: { table } }: Client, args: readonly Buffer[]): Rep
   );
 }
 
-const LATENCY: Subcommands<Run> = {
+const LATENCY: Subcommands<Handler> = {
   LATEST: [2, () => []],
   HISTORY: [3, () => []],
   HISTOGRAM: [-2, histograms],

@@ -13,7 +13,7 @@ import { OK, RedisError, type Reply } from '../protocol/reply.js';
 import { Invocation } from './invocation.js';
 import { type Scripts, SHA_DIGITS } from './scripts.js';
 
-export type Run = (scripts: Scripts, keyspace: Keyspace, args: readonly Buffer[]) => Reply;
+export type Handler = (scripts: Scripts, keyspace: Keyspace, args: readonly Buffer[]) => Reply;
 
 const NO_SCRIPT = new RedisError('NOSCRIPT No matching script. Please use EVAL.');
 const NO_INTERPRETER = new RedisError('ERR this gateway was started without Lua');
@@ -21,7 +21,7 @@ export const WRITING_SCRIPT = new RedisError('ERR Can not execute a script with 
 export const FIRST_KEY = 3;
 const EVAL_FLAGS: readonly CommandFlag[] = ['noscript', 'stale', 'skip_monitor', 'no_mandatory_keys', 'movablekeys'];
 
-function evaluate(isBySha: boolean, isReadOnly: boolean): Run {
+function evaluate(isBySha: boolean, isReadOnly: boolean): Handler {
   return (scripts, keyspace, args) => {
     const given = arg(args, 1);
     if (isBySha && given.length !== SHA_DIGITS) throw NO_SCRIPT;
@@ -59,7 +59,7 @@ function debug(mode: string): Reply {
   return new RedisError('ERR SCRIPT DEBUG is not supported by nokv: there is no debugger; use redis.log');
 }
 
-const SCRIPT: Subcommands<Run> = {
+const SCRIPT: Subcommands<Handler> = {
   LOAD: [3, (scripts, keyspace, args) => scripts.load(keyspace, arg(args, 2)).sha],
   EXISTS: [-3, (scripts, _keyspace, args) => args.slice(2).map((sha) => Number(scripts.find(sha) !== undefined))],
   FLUSH: [-2, flush],
@@ -74,7 +74,7 @@ const SCRIPT: Subcommands<Run> = {
   ]),
 };
 
-const script: Run = (scripts, keyspace, args) =>
+const script: Handler = (scripts, keyspace, args) =>
   scripts.once(args, () => subcommand('script', SCRIPT, args)(scripts, keyspace, args));
 
 /** Without `scripts` the commands are listed, and refuse to run. */
@@ -92,12 +92,12 @@ export function scriptCommands(scripts: Scripts | undefined): DataCommand[] {
 }
 
 /** Binds a command to the scripts of a gateway. Without them, the command returns an error. */
-export function bound(scripts: Scripts | undefined, run: Run): KeyCommand['run'] {
+export function bound(scripts: Scripts | undefined, run: Handler): KeyCommand['run'] {
   return (keyspace, args) => (scripts === undefined ? NO_INTERPRETER : run(scripts, keyspace, args));
 }
 
 /** Defines a form of EVAL or FCALL. */
-export function invokingCommand(scripts: Scripts | undefined, name: string, run: Run): KeyCommand {
+export function invokingCommand(scripts: Scripts | undefined, name: string, run: Handler): KeyCommand {
   const flags = [name.endsWith('_ro') ? 'readonly' : 'may_replicate', ...EVAL_FLAGS] as const;
   return { ...keyCommand(name, -3, flags, NO_KEYS, bound(scripts, run)), findKeys: numKeysAt(2) };
 }

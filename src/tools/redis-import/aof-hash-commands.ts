@@ -7,7 +7,7 @@ import { word } from '../../redis/arguments/arguments.js';
 import { RedisError, type Reply } from '../../redis/protocol/reply.js';
 
 /** Runs a command of the gateway. @throws RedisError */
-type Run = (args: Buffer[]) => Reply;
+type Handler = (args: Buffer[]) => Reply;
 
 /** The command that does the work of each expiry option of HSETEX. */
 const EXPIRY_COMMANDS: ReadonlyMap<string, string> = new Map([
@@ -21,13 +21,13 @@ const CONDITIONS: ReadonlySet<string> = new Set(['FNX', 'FXX', 'NX', 'XX']);
 const SYNTAX = new RedisError('ERR syntax error');
 
 /** Each function replays a command through `run`. @throws RedisError */
-export const HASH_REPLAYS: ReadonlyMap<string, (args: readonly Buffer[], run: Run) => void> = new Map([
+export const HASH_REPLAYS: ReadonlyMap<string, (args: readonly Buffer[], run: Handler) => void> = new Map([
   ['HSETEX', replayHsetex],
   ['HGETDEL', replayHgetdel],
 ]);
 
 /** The options may stand before or after the fields. */
-function replayHsetex(args: readonly Buffer[], run: Run): void {
+function replayHsetex(args: readonly Buffer[], run: Handler): void {
   const key = args[1] as Buffer;
   let pairs: Buffer[] | undefined;
   let expiry: { readonly command: string; readonly time: Buffer } | undefined;
@@ -57,7 +57,7 @@ function replayHsetex(args: readonly Buffer[], run: Run): void {
   }
 }
 
-function replayHgetdel(args: readonly Buffer[], run: Run): void {
+function replayHgetdel(args: readonly Buffer[], run: Handler): void {
   const fields = fieldsAt(args, 2, 1);
   if (args.length !== 4 + fields.length) throw SYNTAX;
   run([bytes('HDEL'), args[1] as Buffer, ...fields]);

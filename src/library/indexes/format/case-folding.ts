@@ -11,7 +11,7 @@
  * The code points are hexadecimal. `a:x` maps a to x. `a-b:x` maps the range from a through b to the range that begins
  * at x, and `a~b:x` does so for every second code point.
  */
-const RUNS = `
+const RANGES = `
 41-5a:61 b5:3bc c0-d6:e0 d8-de:f8 100~12e:101 132~136:133 139~147:13a 14a~176:14b 178:ff 179~17d:17a 17f:73 181:253 182~184:183
 186:254 187:188 189-18a:256 18b:18c 18e:1dd 18f:259 190:25b 191:192 193:260 194:263 196:269 197:268 198:199 19c:26f 19d:272
 19f:275 1a0~1a4:1a1 1a6:280 1a7:1a8 1a9:283 1ac:1ad 1ae:288 1af:1b0 1b1-1b2:28a 1b3~1b5:1b4 1b7:292 1b8:1b9 1bc:1bd 1c4:1c6
@@ -37,10 +37,10 @@ const NON_ASCII = /[\u0080-\uffff]/;
 
 function foldings(): ReadonlyMap<string, string> {
   const all = new Map<string, string>();
-  for (const run of RUNS.trim().split(/\s/)) {
-    const codes = run.split(/\W/).map((hex) => parseInt(hex, 16));
+  for (const range of RANGES.trim().split(/\s/)) {
+    const codes = range.split(/\W/).map((hex) => parseInt(hex, 16));
     const [first, last, target] = [codes[0], codes.at(-2), codes.at(-1)] as [number, number, number];
-    for (let code = first; code <= last; code += run.includes('~') ? 2 : 1) {
+    for (let code = first; code <= last; code += range.includes('~') ? 2 : 1) {
       all.set(String.fromCodePoint(code), String.fromCodePoint(target + code - first));
     }
   }

@@ -19,7 +19,7 @@ import { drawBetween, FEW_KEYS } from '../key-draw.js';
 import { familyOfRow, storedKeyOfRow } from '../local-rows.js';
 import { isLive } from '../view-rules.js';
 import { READ_BYTES_MAX } from './command-limits.js';
-import { type KeyRun, SnapshotReads, type Wants } from './snapshot-reads.js';
+import { type KeyListing, SnapshotReads, type Wants } from './snapshot-reads.js';
 
 /** The limit on the values in one response, in bytes. */
 const PAGE_BYTES = 4 * MIB;
@@ -31,7 +31,7 @@ const KEYS_BYTES = MIB;
  * single command needs more.
  */
 const READ_BYTES = 64 * MIB;
-const RUN_KEYS_FIRST = 256;
+const LISTING_KEYS_FIRST = 256;
 const PAGE_ROWS = 10_000;
 /** For this long, a time that the leader has reported is used to estimate the current time. */
 const TIME_MS = 500;
@@ -91,7 +91,7 @@ export class ClusterReader {
       await this.#get(all.filter(isOwn), reads, all.slice(0, needed).filter(isOwn).length);
     }
     if (wants.hasTime && !reads.hasAnswer) await this.#get([], reads, 0);
-    for (const run of wants.runs) await this.#extend(run, reads);
+    for (const listing of wants.listings) await this.#extend(listing, reads);
     for (const db of wants.counts) await this.#count(db, reads);
     for (const [db, random] of wants.draws) {
       const [span] = exclusiveSpansOf(db);
@@ -153,12 +153,12 @@ export class ClusterReader {
     return result;
   }
 
-  /** Extends a run of keys to at least four times its length, so that a long listing needs few rounds. */
-  async #extend(run: KeyRun, reads: SnapshotReads): Promise<void> {
-    const { db, after } = run;
-    const length = Math.max(RUN_KEYS_FIRST, 4 * run.keys.length);
-    const visit = ({ key }: FoundRow): boolean => run.keys.push(key) < length;
-    run.isEnd = await this.visit(spansOf(db), run.keys.at(-1) ?? after, length, reads, visit);
+  /** Extends a listing to at least four times its length, so that a long one needs few rounds. */
+  async #extend(listing: KeyListing, reads: SnapshotReads): Promise<void> {
+    const { db, after } = listing;
+    const length = Math.max(LISTING_KEYS_FIRST, 4 * listing.keys.length);
+    const visit = ({ key }: FoundRow): boolean => listing.keys.push(key) < length;
+    listing.isEnd = await this.visit(spansOf(db), listing.keys.at(-1) ?? after, length, reads, visit);
   }
 
   async #count(db: number, reads: SnapshotReads): Promise<void> {

@@ -316,18 +316,18 @@ export class ClusterView implements KeyspaceView {
   *#storedAfter(db: number, after: Uint8Array | undefined): Iterable<Uint8Array> {
     const keySets = (this.dependencies.keySets ??= new KeySets());
     if (db === 0 && after === undefined && this.#stored('', EMPTY_KEY) !== undefined) yield EMPTY_KEY;
-    const run = this.#reads.runAfter(db, after);
-    const { keys } = run;
+    const listing = this.#reads.listingAfter(db, after);
+    const { keys } = listing;
     const first = lowerBound(keys, (key) => after !== undefined && compareArrays(key, after) <= 0);
     for (let i = first; i < keys.length; i++) {
-      keySets.addListing(run, i + 1);
+      keySets.addListing(listing, i + 1);
       yield keys[i] as Uint8Array;
     }
-    if (!run.isEnd) {
-      this.#wants.runs.add(run);
+    if (!listing.isEnd) {
+      this.#wants.listings.add(listing);
       throw MISSING;
     }
-    keySets.addListing(run, Infinity);
+    keySets.addListing(listing, Infinity);
   }
 
   randomKey(db: number, random: () => number): Uint8Array | undefined {

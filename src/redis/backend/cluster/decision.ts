@@ -160,7 +160,7 @@ export class Decision {
       return view.changes.bytes > BATCH_BYTES || rowsOf(view) > 2 * BATCH_CHANGES;
     }
     this.#wantedRows += wants.keys.size;
-    for (const { keys } of wants.runs) this.#wantedRows += keys.length;
+    for (const { keys } of wants.listings) this.#wantedRows += keys.length;
     const hasReadMuch = this.#wantedRows > SLOW_ROWS || this.reads.bytes > this.#host.reader.batchBytes;
     return hasReadMuch || this.#misses >= SLOW_MISSES || wants.counts.size > 0;
   }

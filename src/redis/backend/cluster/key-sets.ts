@@ -12,22 +12,24 @@ import { keyAfter } from '../../../engine/key-range.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
 import { NO_EXPIRY } from '../../backend.js';
 import { databasesIn, spansOf } from '../../rows/row-keys.js';
-import type { KeyRun } from './snapshot-reads.js';
+import type { KeyListing } from './snapshot-reads.js';
 
 export class KeySets {
   /** A bit mask of the databases whose keys were counted. */
   counted = 0;
   /** True if the expiring keys were counted, whose number an update can change. */
   hasExpiries = false;
-  /** For each run, how many of its leading keys were seen. Infinity means that the end of the database was seen too. */
-  readonly #listed = new Map<KeyRun, number>();
+  /**
+   * For each listing, how many of its leading keys were seen. Infinity means that the end of the database was seen too.
+   */
+  readonly #listed = new Map<KeyListing, number>();
 
-  addListing(run: KeyRun, seen: number): void {
-    this.#listed.set(run, Math.max(seen, this.#listed.get(run) ?? 0));
+  addListing(listing: KeyListing, seen: number): void {
+    this.#listed.set(listing, Math.max(seen, this.#listed.get(listing) ?? 0));
   }
 
   add(other: KeySets): void {
-    for (const [run, seen] of other.#listed) this.addListing(run, seen);
+    for (const [listing, seen] of other.#listed) this.addListing(listing, seen);
     this.counted |= other.counted;
     this.hasExpiries ||= other.hasExpiries;
   }

@@ -13,9 +13,9 @@ import { type KeyCounts, type StoredValue, watchName } from '../../backend.js';
 export const MISSING = new Error('not read yet');
 
 /** Consecutive live keys of a database, without the empty key. */
-export interface KeyRun {
+export interface KeyListing {
   readonly db: number;
-  /** The run starts after this key, or at the first key if it is undefined. */
+  /** The listing starts after this key, or at the first key if it is undefined. */
   readonly after: Uint8Array | undefined;
   readonly keys: Uint8Array[];
   /** True if the database has no further keys. */
@@ -34,7 +34,7 @@ export class SnapshotReads {
   /** The leader's wall time in milliseconds, or 0 if it is not known yet. */
   nowMs: number;
   readonly rows = new Map<string, StoredValue | undefined>();
-  readonly #runs: KeyRun[] = [];
+  readonly #listings: KeyListing[] = [];
   /** The key counts, by database. */
   readonly counts = new Map<number, KeyCounts>();
   /** A random key for each database, or undefined for an empty database. */
@@ -67,15 +67,15 @@ export class SnapshotReads {
   }
 
   /**
-   * Returns the run in which a scan continues after a key, which is a new and empty run if none reaches that key. The
-   * steps of one scan thus share a run, and its growth saves them a fetch each.
+   * Returns the listing in which a scan continues after a key, which is a new and empty listing if none reaches that
+   * key. The steps of one scan thus share a listing, and its growth saves them a fetch each.
    */
-  runAfter(db: number, after: Uint8Array | undefined): KeyRun {
-    const known = this.#runs.find((run) => run.db === db && reaches(run, after));
+  listingAfter(db: number, after: Uint8Array | undefined): KeyListing {
+    const known = this.#listings.find((listing) => listing.db === db && reaches(listing, after));
     if (known !== undefined) return known;
-    const run = { db, after, keys: [], isEnd: false };
-    this.#runs.push(run);
-    return run;
+    const listing = { db, after, keys: [], isEnd: false };
+    this.#listings.push(listing);
+    return listing;
   }
 
   /** Adds a row to `rows` if it was read ahead. */
@@ -92,7 +92,7 @@ export class SnapshotReads {
   }
 }
 
-function reaches({ after, keys, isEnd }: KeyRun, key: Uint8Array | undefined): boolean {
+function reaches({ after, keys, isEnd }: KeyListing, key: Uint8Array | undefined): boolean {
   if (key === undefined) return after === undefined;
   if (after !== undefined && compareArrays(key, after) < 0) return false;
   const last = keys.at(-1) ?? after;
@@ -101,8 +101,8 @@ function reaches({ after, keys, isEnd }: KeyRun, key: Uint8Array | undefined): b
 
 /** The data to fetch before the closures run again. */
 export class Wants {
-  /** The key runs that must be extended. */
-  readonly runs = new Set<KeyRun>();
+  /** The key listings that must be extended. */
+  readonly listings = new Set<KeyListing>();
   hasTime = false;
   /** The databases whose keys must be counted. */
   readonly counts = new Set<number>();

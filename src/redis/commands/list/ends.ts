@@ -12,7 +12,7 @@ import { quickPop, quickPush } from '../../types/list/quick-ends.js';
 import { type MultiPop, multiPopOf, popCountArg } from '../pop-arguments.js';
 import { openList, saveList } from './list-key.js';
 
-type Run = KeyCommand['run'];
+type Handler = KeyCommand['run'];
 
 const SIDES: readonly Side[] = ['left', 'right'];
 
@@ -26,7 +26,7 @@ function sideArg(args: readonly Buffer[], i: number): Side {
 }
 
 /** LPUSH, RPUSH, and their forms for a key that must exist. */
-export function push(side: Side, ifMissing: 'create' | 'skip'): Run {
+export function push(side: Side, ifMissing: 'create' | 'skip'): Handler {
   return (keyspace, args) => {
     const key = arg(args, 1);
     const collection = keyspace.openOrCreate(key, 'list');
@@ -60,7 +60,7 @@ function popFrom(keyspace: Keyspace, key: Buffer, side: Side, count: number): Ui
 }
 
 /** LPOP and RPOP. */
-export function pop(side: Side): Run {
+export function pop(side: Side): Handler {
   return (keyspace, args) => {
     if (args.length === 2) return popFrom(keyspace, arg(args, 1), side, 1)?.[0] ?? null;
     if (args.length > 3) throw wrongArity(popEvent(side));
@@ -87,7 +87,7 @@ function block(keyspace: Keyspace, keys: readonly Buffer[], timeoutMs: number, r
 }
 
 /** BLPOP and BRPOP. */
-export function blockingPop(side: Side): Run {
+export function blockingPop(side: Side): Handler {
   return (keyspace, args) => {
     const timeoutMs = timeoutArg(args, args.length - 1, 'seconds', keyspace.nowMs);
     const keys = args.slice(1, -1);
@@ -125,7 +125,7 @@ function blockingMove(keyspace: Keyspace, args: readonly Buffer[], from: Side, t
   return move(keyspace, args, from, to) ?? block(keyspace, [arg(args, 1)], timeoutMs, null);
 }
 
-export const lmove: Run = (keyspace, args) => move(keyspace, args, sideArg(args, 3), sideArg(args, 4));
-export const blmove: Run = (keyspace, args) => blockingMove(keyspace, args, sideArg(args, 3), sideArg(args, 4));
-export const rpoplpush: Run = (keyspace, args) => move(keyspace, args, 'right', 'left');
-export const brpoplpush: Run = (keyspace, args) => blockingMove(keyspace, args, 'right', 'left');
+export const lmove: Handler = (keyspace, args) => move(keyspace, args, sideArg(args, 3), sideArg(args, 4));
+export const blmove: Handler = (keyspace, args) => blockingMove(keyspace, args, sideArg(args, 3), sideArg(args, 4));
+export const rpoplpush: Handler = (keyspace, args) => move(keyspace, args, 'right', 'left');
+export const brpoplpush: Handler = (keyspace, args) => blockingMove(keyspace, args, 'right', 'left');

@@ -9,7 +9,7 @@ import type { ScoredMember } from '../../types/zset/score-key.js';
 import { COMPACT_BYTES_MAX, COMPACT_MEMBERS_MAX, SortedSet } from '../../types/zset/sorted-set.js';
 import { expectStore, membersReply, saveSet, storeSet } from './results.js';
 
-type Run = KeyCommand['run'];
+type Handler = KeyCommand['run'];
 
 const NO_LIMIT = -1;
 const LIMIT_BY_RANK = new RedisError(
@@ -55,7 +55,7 @@ export function selectRange(keyspace: Keyspace, args: readonly Buffer[], form: F
 }
 
 /** ZRANGE and its older forms. */
-export function readRange(form: Form): Run {
+export function readRange(form: Form): Handler {
   return (keyspace, args) => {
     const { set, ranks, withScores, isReverse } = selectRange(keyspace, args, form);
     return membersReply(keyspace, set.entries(ranks[0], ranks[1]), withScores, isReverse);
@@ -72,7 +72,7 @@ export function zrangestore(keyspace: Keyspace, args: readonly Buffer[]): Reply 
 }
 
 /** ZCOUNT and ZLEXCOUNT. */
-export function countRange(by: RangeBy): Run {
+export function countRange(by: RangeBy): Handler {
   return (keyspace, args) => {
     const ranksIn = rangeArg(args, 2, by);
     const [from, to] = ranksIn(SortedSet.open(keyspace, arg(args, 1)));
@@ -80,7 +80,7 @@ export function countRange(by: RangeBy): Run {
   };
 }
 
-export function removeRange(by: RangeBy): Run {
+export function removeRange(by: RangeBy): Handler {
   return (keyspace, args) => {
     const ranksIn = rangeArg(args, 2, by);
     const set = SortedSet.open(keyspace, arg(args, 1));

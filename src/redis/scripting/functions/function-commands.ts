@@ -8,13 +8,13 @@ import { OUT_OF_MEMORY } from '../../commands/size-admission.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { RedisError } from '../../protocol/reply.js';
 import { Invocation } from '../invocation.js';
-import { bound, endOfKeys, FIRST_KEY, invokingCommand, type Run, WRITING_SCRIPT } from '../script-commands.js';
+import { bound, endOfKeys, FIRST_KEY, type Handler, invokingCommand, WRITING_SCRIPT } from '../script-commands.js';
 import type { Scripts } from '../scripts.js';
 import { FUNCTION_SUBCOMMANDS } from './function-subcommands.js';
 import { readCode, readCounts, readFunction } from './library-rows.js';
 import { type FunctionCall, type LibraryCode, nameOf } from './library.js';
 
-function fcall(isReadOnly: boolean): Run {
+function fcall(isReadOnly: boolean): Handler {
   return (scripts, keyspace, args) => {
     const call = findCall(keyspace, args);
     if (parseInteger(arg(args, 2)) === undefined) throw new RedisError('ERR Bad number of keys provided');
@@ -47,7 +47,7 @@ function findCall(keyspace: Keyspace, args: readonly Buffer[]): FunctionCall {
   };
 }
 
-const manage: Run = (scripts, keyspace, args) => {
+const manage: Handler = (scripts, keyspace, args) => {
   const run = subcommand('function', FUNCTION_SUBCOMMANDS, args);
   const addsData = ['LOAD', 'RESTORE'].includes(word(args[1]));
   if (addsData && scripts.engine.server.sizeLimit?.isFull === true) return OUT_OF_MEMORY;

@@ -31,9 +31,9 @@ export interface LibraryLoader {
   forgetLibrary(name: string | undefined): void;
 }
 
-type Run = (loader: LibraryLoader, keyspace: Keyspace, args: readonly Buffer[]) => Reply;
+type Handler = (loader: LibraryLoader, keyspace: Keyspace, args: readonly Buffer[]) => Reply;
 
-const load: Run = (loader, keyspace, args) => {
+const load: Handler = (loader, keyspace, args) => {
   const options = args.slice(2, -1);
   const unknown = options.find((option) => !isWord(option, 'replace'));
   if (unknown !== undefined) {
@@ -49,7 +49,7 @@ const load: Run = (loader, keyspace, args) => {
   return code.name;
 };
 
-const remove: Run = (loader, keyspace, args) => {
+const remove: Handler = (loader, keyspace, args) => {
   const given = nameOf(arg(args, 2));
   const catalog = readCatalog(keyspace);
   if (!catalog.some(({ name }) => name === given)) throw new RedisError('ERR Library not found');
@@ -58,7 +58,7 @@ const remove: Run = (loader, keyspace, args) => {
   return OK;
 };
 
-const flush: Run = (loader, keyspace, args) => {
+const flush: Handler = (loader, keyspace, args) => {
   if (args.length > 3) throw tooManyArguments('FUNCTION', args);
   if (args.length === 3 && !['SYNC', 'ASYNC'].includes(word(args[2]))) {
     throw new RedisError('ERR FUNCTION FLUSH only supports SYNC|ASYNC option');
@@ -68,12 +68,12 @@ const flush: Run = (loader, keyspace, args) => {
   return OK;
 };
 
-const dump: Run = (_loader, keyspace) => {
+const dump: Handler = (_loader, keyspace) => {
   const names = readCatalog(keyspace).map(({ name }) => name);
   return dumpLibraries(readCode(keyspace, names));
 };
 
-const restore: Run = (loader, keyspace, args) => {
+const restore: Handler = (loader, keyspace, args) => {
   if (args.length > 4) throw tooManyArguments('FUNCTION', args);
   const policy = args.length === 4 ? word(args[3]) : 'APPEND';
   if (!['APPEND', 'REPLACE', 'FLUSH'].includes(policy)) {
@@ -87,7 +87,7 @@ const restore: Run = (loader, keyspace, args) => {
   return OK;
 };
 
-const list: Run = (_loader, keyspace, args) => {
+const list: Handler = (_loader, keyspace, args) => {
   let hasCode = false;
   let pattern: Buffer | undefined;
   for (let i = 2; i < args.length; i++) {
@@ -142,7 +142,7 @@ export function statsReply(running: Reply, { libraries, functions }: LibraryCoun
   ]);
 }
 
-export const FUNCTION_SUBCOMMANDS: Subcommands<Run> = {
+export const FUNCTION_SUBCOMMANDS: Subcommands<Handler> = {
   LOAD: [-3, load],
   DELETE: [3, remove],
   FLUSH: [-2, flush],

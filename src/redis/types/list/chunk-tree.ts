@@ -3,7 +3,7 @@
  * with its key (list.ts). See docs/internals/formats/redis-list.md.
  *
  * Each node is one row of the list's collection, that is, one key-value pair, addressed by a tag and a row number. A
- * leaf is a *chunk* and holds one run (consecutive encoded items, run.ts). An inner node is a *page* and holds two
+ * leaf is a *chunk* and holds one pack (consecutive encoded items, pack.ts). An inner node is a *page* and holds two
  * varints for each child:
  * its row number and the number of items under it.
  *
@@ -14,7 +14,7 @@
 import { putVarint, varintLength, VarintReader } from '../../../base/bytes/codec.js';
 import { pooledBytes } from '../../../base/bytes/pooled-bytes.js';
 import type { ListRows } from './element-rows.js';
-import { EMPTY_RUN, Run } from './run.js';
+import { EMPTY_PACK, Pack } from './pack.js';
 
 const CHUNK = 0x63; // 'c', on disk, frozen
 const PAGE = 0x70; // 'p', on disk, frozen
@@ -27,8 +27,10 @@ interface Node {
   readonly count: number;
 }
 
-/** Returns the replacement for a run whose first item is at position `start`, or the same run to leave it unchanged. */
-export type RunEdit = (run: Run, start: number) => Run;
+/**
+ * Returns the replacement for a pack whose first item is at position `start`, or the same pack to leave it unchanged.
+ */
+export type PackEdit = (pack: Pack, start: number) => Pack;
 
 /** Returns the nodes that take the place of a chunk. */
 type ChunkEdit = (chunk: Node, start: number) => Node[];
@@ -53,7 +55,7 @@ export class ChunkTree {
    * Reads the items [from, to); either bound may be out of range. It prefetches each level, so on a cluster the rows of
    * a level are fetched together instead of with one request each.
    */
-  read(from: number, to: number): Run[] {
+  read(from: number, to: number): Pack[] {
     if (!this.#overlaps(from, to)) return [];
     let nodes: Node[] = [{ number: this.root, count: this.count }];
     let start = 0;
@@ -73,14 +75,14 @@ export class ChunkTree {
       nodes = children;
     }
     return nodes.map((chunk) => {
-      const run = this.#readChunk(chunk).slice(from - start, to - start);
+      const pack = this.#readChunk(chunk).slice(from - start, to - start);
       start += chunk.count;
-      return run;
+      return pack;
     });
   }
 
   /** Calls `edit`, in order, for each whole chunk that has items in [from, to). */
-  rewrite(from: number, to: number, edit: RunEdit): void {
+  rewrite(from: number, to: number, edit: PackEdit): void {
     if (!this.#overlaps(from, to)) return;
     this.#edit(from, to, (chunk, start) => {
       const before = this.#readChunk(chunk);
@@ -90,20 +92,20 @@ export class ChunkTree {
   }
 
   /** Adds items at one end, as new chunks. */
-  push(isLeft: boolean, run: Run): void {
-    const chunks = this.#writeChunks(run);
+  push(isLeft: boolean, pack: Pack): void {
+    const chunks = this.#writeChunks(pack);
     if (this.count === 0) this.#setRoot(chunks);
     else if (isLeft) this.#edit(0, 1, (first) => [...chunks, first]);
     else this.#edit(this.count - 1, this.count, (last) => [last, ...chunks]);
   }
 
   /** Removes the chunk at one end, and returns its items. */
-  pop(isLeft: boolean): Run {
+  pop(isLeft: boolean): Pack {
     const at = isLeft ? 0 : this.count - 1;
-    let taken = EMPTY_RUN;
-    this.rewrite(at, at + 1, (run) => {
-      taken = run;
-      return EMPTY_RUN;
+    let taken = EMPTY_PACK;
+    this.rewrite(at, at + 1, (pack) => {
+      taken = pack;
+      return EMPTY_PACK;
     });
     return taken;
   }
@@ -142,9 +144,9 @@ export class ChunkTree {
     if (this.count === 0) this.height = 0;
   }
 
-  #readChunk({ number, count }: Node): Run {
+  #readChunk({ number, count }: Node): Pack {
     const bytes = this.#rows.collection.require(CHUNK, number);
-    return Run.stored(bytes, 0, bytes.length, count);
+    return Pack.stored(bytes, 0, bytes.length, count);
   }
 
   #pageReader({ number }: Node): VarintReader {
@@ -159,8 +161,8 @@ export class ChunkTree {
     return children;
   }
 
-  #writeChunks(run: Run, old?: Node): Node[] {
-    const contents = run
+  #writeChunks(pack: Pack, old?: Node): Node[] {
+    const contents = pack
       .split(CHUNK_BYTES_MAX)
       .map(({ bytes, start, end, count }) => ({ bytes: bytes.subarray(start, end), count }));
     return this.#write(CHUNK, contents, old);

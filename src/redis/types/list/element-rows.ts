@@ -12,7 +12,7 @@ import { crc32 } from '../../../base/bytes/crc32.js';
 import { pooledBytes, pooledPart } from '../../../base/bytes/pooled-bytes.js';
 import type { Collection } from '../../keyspace/collection.js';
 import { BulkArray } from '../../protocol/reply.js';
-import { isReferenceAt, itemBytes, itemEnd, payloadStart, putItem, Run } from './run.js';
+import { isReferenceAt, itemBytes, itemEnd, Pack, payloadStart, putItem } from './pack.js';
 
 const ELEMENT = 0x65; // 'e', on disk, frozen
 const CRC_BYTES = 4;
@@ -27,16 +27,16 @@ export interface ListRows {
 }
 
 /**
- * Returns a run of `before`, the elements and `after`. Long elements get rows, unless all new items fit into `room`
+ * Returns a pack of `before`, the elements and `after`. Long elements get rows, unless all new items fit into `room`
  * bytes.
  */
 export function storeElements(
   rows: ListRows,
-  before: Run,
+  before: Pack,
   elements: readonly Uint8Array[],
-  after: Run,
+  after: Pack,
   room: number,
-): Run {
+): Pack {
   let wholeSize = 0;
   let shortSize = 0;
   for (const { length } of elements) {
@@ -50,7 +50,7 @@ export function storeElements(
     const needsRow = !fits && element.length > SHORT_BYTES_MAX;
     at = putItem(bytes, at, needsRow ? storeInRow(rows, element) : element, needsRow);
   }
-  return new Run(bytes, 0, after.copyTo(bytes, at), before.count + elements.length + after.count);
+  return new Pack(bytes, 0, after.copyTo(bytes, at), before.count + elements.length + after.count);
 }
 
 function storeInRow(rows: ListRows, element: Uint8Array): Uint8Array {
@@ -75,9 +75,9 @@ function referenceAt(bytes: Uint8Array, at: number): Reference {
   return { crc: readU32(bytes, start), length: reader.read(), number: reader.read() };
 }
 
-function referencesIn(runs: readonly Run[]): Reference[] {
+function referencesIn(packs: readonly Pack[]): Reference[] {
   const references: Reference[] = [];
-  for (const { bytes, start, end } of runs) {
+  for (const { bytes, start, end } of packs) {
     for (let at = start; at < end; at = itemEnd(bytes, at)) {
       if (isReferenceAt(bytes, at)) references.push(referenceAt(bytes, at));
     }
@@ -85,10 +85,10 @@ function referencesIn(runs: readonly Run[]): Reference[] {
   return references;
 }
 
-export function readElements(collection: Collection, runs: readonly Run[]): Uint8Array[] {
-  collection.prefetch(ELEMENT, () => referencesIn(runs).map(({ number }) => number));
+export function readElements(collection: Collection, packs: readonly Pack[]): Uint8Array[] {
+  collection.prefetch(ELEMENT, () => referencesIn(packs).map(({ number }) => number));
   const elements: Uint8Array[] = [];
-  for (const { bytes, start, end, count } of runs) {
+  for (const { bytes, start, end, count } of packs) {
     if (count > 1) collection.onUnpacked(count);
     for (let at = start; at < end;) {
       const next = itemEnd(bytes, at);
@@ -105,12 +105,12 @@ export function readElements(collection: Collection, runs: readonly Run[]): Uint
 }
 
 /** Returns the elements as a reply without copying them, or undefined if any element is stored in a row. */
-export function packedElements(runs: readonly Run[]): BulkArray | undefined {
-  if (referencesIn(runs).length > 0) return undefined;
-  const length = runs.reduce((sum, { count }) => sum + count, 0);
-  const heldBytes = runs.reduce((sum, { bytes }) => sum + bytes.length, 0);
+export function packedElements(packs: readonly Pack[]): BulkArray | undefined {
+  if (referencesIn(packs).length > 0) return undefined;
+  const length = packs.reduce((sum, { count }) => sum + count, 0);
+  const heldBytes = packs.reduce((sum, { bytes }) => sum + bytes.length, 0);
   return new BulkArray(length, heldBytes, (sink) => {
-    for (const { bytes, start, end } of runs) {
+    for (const { bytes, start, end } of packs) {
       for (let at = start; at < end;) {
         const from = payloadStart(bytes, at);
         at = itemEnd(bytes, at);
@@ -121,26 +121,26 @@ export function packedElements(runs: readonly Run[]): BulkArray | undefined {
 }
 
 /** Deletes the rows that these items refer to. */
-export function deleteElements(collection: Collection, { bytes, start, end }: Run): void {
+export function deleteElements(collection: Collection, { bytes, start, end }: Pack): void {
   for (let at = start; at < end; at = itemEnd(bytes, at)) {
     if (isReferenceAt(bytes, at)) collection.delete(ELEMENT, referenceAt(bytes, at).number);
   }
 }
 
 /** Bytes of these items and of their rows. Reads no row. */
-export function storedBytes(runs: readonly Run[]): number {
-  const inRuns = runs.reduce((sum, { size }) => sum + size, 0);
-  return referencesIn(runs).reduce((sum, { length }) => sum + length, inRuns);
+export function storedBytes(packs: readonly Pack[]): number {
+  const inPacks = packs.reduce((sum, { size }) => sum + size, 0);
+  return referencesIn(packs).reduce((sum, { length }) => sum + length, inPacks);
 }
 
 /** The length of the longest element that has a row of its own, or 0. Reads no row. */
-export function longestRow(runs: readonly Run[]): number {
-  return referencesIn(runs).reduce((longest, { length }) => Math.max(longest, length), 0);
+export function longestRow(packs: readonly Pack[]): number {
+  return referencesIn(packs).reduce((longest, { length }) => Math.max(longest, length), 0);
 }
 
 /** The rows of these chunks and of their long elements. Reads no row. */
-export function storedRows(runs: readonly Run[]): number {
-  return runs.length + referencesIn(runs).length;
+export function storedRows(packs: readonly Pack[]): number {
+  return packs.length + referencesIn(packs).length;
 }
 
 interface Candidate {
@@ -160,9 +160,9 @@ export class ElementSearch {
     this.#element = element;
   }
 
-  /** Indexes of at most `limit` matches, counted from the first item of the first run. */
-  matches(runs: readonly Run[], isBackward: boolean, limit: number): number[] {
-    const candidates = this.#candidates(runs);
+  /** Indexes of at most `limit` matches, counted from the first item of the first pack. */
+  matches(packs: readonly Pack[], isBackward: boolean, limit: number): number[] {
+    const candidates = this.#candidates(packs);
     if (isBackward) candidates.reverse();
     this.#collection.prefetch(ELEMENT, () => candidates.slice(0, limit).flatMap(({ number }) => number ?? []));
     const found: number[] = [];
@@ -174,11 +174,11 @@ export class ElementSearch {
     return found;
   }
 
-  #candidates(runs: readonly Run[]): Candidate[] {
+  #candidates(packs: readonly Pack[]): Candidate[] {
     const element = this.#element;
     const candidates: Candidate[] = [];
     let index = 0;
-    for (const { bytes, start, end } of runs) {
+    for (const { bytes, start, end } of packs) {
       for (let at = start; at < end; at = itemEnd(bytes, at), index++) {
         const from = payloadStart(bytes, at);
         if (isReferenceAt(bytes, at)) {

@@ -1,9 +1,9 @@
 /**
- * A list, valid for one command. Its two ends are runs in the body, so most pushes and pops touch no other row. The
+ * A list, valid for one command. Its two ends are packs in the body, so most pushes and pops touch no other row. The
  * items between them are in a ChunkTree. See docs/internals/formats/redis-list.md.
  *
  *   varints: next row number | items, root and height of the middle | left items | right items | left bytes
- *   then the left run, then the right run
+ *   then the left pack, then the right pack
  *
  * Positions count from 0 at the left. Call `save` after changes.
  */
@@ -15,7 +15,7 @@ import type { Collection } from '../../keyspace/collection.js';
 import { portionsOf } from '../../keyspace/portions.js';
 import type { BulkArray } from '../../protocol/reply.js';
 import { sampledSize } from '../sampled-size.js';
-import { CHUNK_BYTES_MAX, ChunkTree, type RunEdit } from './chunk-tree.js';
+import { CHUNK_BYTES_MAX, ChunkTree, type PackEdit } from './chunk-tree.js';
 import {
   deleteElements,
   ElementSearch,
@@ -27,7 +27,7 @@ import {
   storedRows,
   storeElements,
 } from './element-rows.js';
-import { EMPTY_RUN, joinRuns, Run } from './run.js';
+import { EMPTY_PACK, joinPacks, Pack } from './pack.js';
 
 export type Side = 'left' | 'right';
 
@@ -48,9 +48,9 @@ const SAMPLE_COUNT = 64;
 
 export class List {
   readonly #rows: ListRows;
-  #left: Run;
+  #left: Pack;
   #middle: ChunkTree;
-  #right: Run;
+  #right: Pack;
 
   constructor(collection: Collection) {
     const { body } = collection;
@@ -61,8 +61,8 @@ export class List {
     const leftCount = reader.read();
     const rightCount = reader.read();
     const leftSize = reader.read();
-    this.#left = Run.stored(body, reader.at, reader.at + leftSize, leftCount);
-    this.#right = Run.stored(body, reader.at + leftSize, body.length, rightCount);
+    this.#left = Pack.stored(body, reader.at, reader.at + leftSize, leftCount);
+    this.#right = Pack.stored(body, reader.at + leftSize, body.length, rightCount);
   }
 
   get length(): number {
@@ -83,8 +83,8 @@ export class List {
 
   /** Like `range`, but for a reply. It allocates no object per element if all elements are short. */
   rangeReply(from: number, to: number): Uint8Array[] | BulkArray {
-    const runs = this.#read(from, to);
-    return packedElements(runs) ?? readElements(this.#rows.collection, runs);
+    const packs = this.#read(from, to);
+    return packedElements(packs) ?? readElements(this.#rows.collection, packs);
   }
 
   /** All elements from the left, some at a time. */
@@ -102,8 +102,8 @@ export class List {
     const positions: number[] = [];
     for (const [near, far] of this.#portionsOf(0, Math.min(depth, this.length))) {
       const from = side === 'left' ? near : this.length - far;
-      const runs = this.#read(from, from + far - near);
-      for (const index of search.matches(runs, side === 'right', limit - positions.length)) {
+      const packs = this.#read(from, from + far - near);
+      for (const index of search.matches(packs, side === 'right', limit - positions.length)) {
         positions.push(from + index);
       }
       if (positions.length === limit) break;
@@ -129,10 +129,10 @@ export class List {
   /** Pushes one after another: the last element becomes the outermost. */
   push(side: Side, elements: readonly Uint8Array[]): void {
     if (side === 'right') {
-      this.#right = this.#store(this.#right, elements, EMPTY_RUN);
+      this.#right = this.#store(this.#right, elements, EMPTY_PACK);
     } else {
       const inOrder = elements.length === 1 ? elements : [...elements].reverse();
-      this.#left = this.#store(EMPTY_RUN, inOrder, this.#left);
+      this.#left = this.#store(EMPTY_PACK, inOrder, this.#left);
     }
     this.#spill();
   }
@@ -144,9 +144,9 @@ export class List {
       const from = side === 'left' ? 0 : this.length - count;
       this.#rows.collection.expectWrites(this.rowsToWrite(from, from + count));
     }
-    const runs = this.#outerRuns(side, count);
-    const elements = readElements(this.#rows.collection, runs);
-    this.#removeOuter(side, count, runs);
+    const packs = this.#outerPacks(side, count);
+    const elements = readElements(this.#rows.collection, packs);
+    this.#removeOuter(side, count, packs);
     return side === 'left' ? elements : elements.reverse();
   }
 
@@ -160,41 +160,41 @@ export class List {
     // If the deletes do not fit into one write, copying the kept elements is the only option.
     if (!isMostRemoved && !collection.canWrite(deletes) && this.#maybeRebuild(from, to)) return;
     collection.expectWrites(deletes);
-    if (from > 0) this.#removeOuter('left', from, this.#outerRuns('left', from));
-    if (atRight > 0) this.#removeOuter('right', atRight, this.#outerRuns('right', atRight));
+    if (from > 0) this.#removeOuter('left', from, this.#outerPacks('left', from));
+    if (atRight > 0) this.#removeOuter('right', atRight, this.#outerPacks('right', atRight));
   }
 
   /** Requires an element at that position. */
   set(position: number, element: Uint8Array): void {
-    this.#rewrite(position, position + 1, (run, start) => {
+    this.#rewrite(position, position + 1, (pack, start) => {
       const i = position - start;
-      deleteElements(this.#rows.collection, run.slice(i, i + 1));
-      return this.#store(run.slice(0, i), [element], run.slice(i + 1));
+      deleteElements(this.#rows.collection, pack.slice(i, i + 1));
+      return this.#store(pack.slice(0, i), [element], pack.slice(i + 1));
     });
   }
 
   /** Inserts on one side of the element at that position. */
   insert(position: number, side: Side, element: Uint8Array): void {
-    this.#rewrite(position, position + 1, (run, start) => {
+    this.#rewrite(position, position + 1, (pack, start) => {
       const i = position - start + (side === 'left' ? 0 : 1);
-      return this.#store(run.slice(0, i), [element], run.slice(i));
+      return this.#store(pack.slice(0, i), [element], pack.slice(i));
     });
   }
 
   /** Requires at least one position, in ascending order. */
   remove(positions: readonly number[]): void {
     let next = 0;
-    this.#rewrite(positions[0] as number, (positions.at(-1) as number) + 1, (run, start) => {
-      const end = start + run.count;
-      const kept: Run[] = [];
-      let rest = run;
+    this.#rewrite(positions[0] as number, (positions.at(-1) as number) + 1, (pack, start) => {
+      const end = start + pack.count;
+      const kept: Pack[] = [];
+      let rest = pack;
       while ((positions[next] ?? end) < end) {
         const i = (positions[next++] as number) - (end - rest.count);
         kept.push(rest.slice(0, i));
         deleteElements(this.#rows.collection, rest.slice(i, i + 1));
         rest = rest.slice(i + 1);
       }
-      return rest === run ? run : joinRuns([...kept, rest]);
+      return rest === pack ? pack : joinPacks([...kept, rest]);
     });
   }
 
@@ -214,7 +214,7 @@ export class List {
   }
 
   /** Allocates a head with the fields filled in, and with room for both ends after them. */
-  #newHead(left: Run, right: Run): Uint8Array {
+  #newHead(left: Pack, right: Pack): Uint8Array {
     const { count, root, height } = this.#middle;
     const fields = [this.#rows.nextNumber, count, root, height, left.count, right.count, left.size];
     let size = left.size + right.size;
@@ -241,11 +241,11 @@ export class List {
     return this.#middle.count > 0 ? -1 : PACKED_BYTES_MAX - this.#left.size - this.#right.size;
   }
 
-  #store(before: Run, elements: readonly Uint8Array[], after: Run): Run {
+  #store(before: Pack, elements: readonly Uint8Array[], after: Pack): Pack {
     return storeElements(this.#rows, before, elements, after, this.#room());
   }
 
-  #read(from: number, to: number): Run[] {
+  #read(from: number, to: number): Pack[] {
     const middleAt = this.#left.count;
     const rightAt = middleAt + this.#middle.count;
     if (to <= middleAt) return [this.#left.slice(from, to)];
@@ -254,17 +254,17 @@ export class List {
     return [this.#left.slice(from), ...this.#middle.read(from - middleAt, to - middleAt), right];
   }
 
-  /** Calls `edit`, in order, for each run that has items in [from, to). Positions are those before the change. */
-  #rewrite(from: number, to: number, edit: RunEdit): void {
+  /** Calls `edit`, in order, for each pack that has items in [from, to). Positions are those before the change. */
+  #rewrite(from: number, to: number, edit: PackEdit): void {
     const middleAt = this.#left.count;
     const rightAt = middleAt + this.#middle.count;
     if (from < middleAt) this.#left = edit(this.#left, 0);
-    this.#middle.rewrite(from - middleAt, to - middleAt, (run, start) => edit(run, middleAt + start));
+    this.#middle.rewrite(from - middleAt, to - middleAt, (pack, start) => edit(pack, middleAt + start));
     if (to > rightAt) this.#right = edit(this.#right, rightAt);
   }
 
   /** The `count` outermost items, which are about to be removed. An empty end takes the next chunk first. */
-  #outerRuns(side: Side, count: number): Run[] {
+  #outerPacks(side: Side, count: number): Pack[] {
     if (side === 'left') {
       if (this.#left.count === 0) this.#left = this.#middle.pop(true);
       return this.#read(0, count);
@@ -273,15 +273,15 @@ export class List {
     return this.#read(this.length - count, this.length);
   }
 
-  #removeOuter(side: Side, count: number, runs: readonly Run[]): void {
+  #removeOuter(side: Side, count: number, packs: readonly Pack[]): void {
     const kept = this.length - count;
     if (kept === 0) {
       this.#clear();
       return;
     }
-    for (const run of runs) deleteElements(this.#rows.collection, run);
-    if (side === 'left') this.#rewrite(0, count, (run, start) => run.slice(count - start));
-    else this.#rewrite(kept, this.length, (run, start) => run.slice(0, kept - start));
+    for (const pack of packs) deleteElements(this.#rows.collection, pack);
+    if (side === 'left') this.#rewrite(0, count, (pack, start) => pack.slice(count - start));
+    else this.#rewrite(kept, this.length, (pack, start) => pack.slice(0, kept - start));
   }
 
   /** Rebuilds the list from the elements [from, to). Returns false, and changes nothing, if they are too many. */
@@ -302,9 +302,9 @@ export class List {
 
   #clear(): void {
     this.#rows.collection.dropRows();
-    this.#left = EMPTY_RUN;
+    this.#left = EMPTY_PACK;
     this.#middle = new ChunkTree(this.#rows, 0, 0, 0);
-    this.#right = EMPTY_RUN;
+    this.#right = EMPTY_PACK;
   }
 
   /** Moves the inner items of an end that is too long to the middle. */
@@ -313,14 +313,14 @@ export class List {
     const left = this.#left;
     if (left.size > END_BYTES_MAX) {
       let kept = left.slice(0, left.countToReach(left.size % CHUNK_BYTES_MAX));
-      if (kept.size > END_BYTES_MAX) kept = EMPTY_RUN;
+      if (kept.size > END_BYTES_MAX) kept = EMPTY_PACK;
       this.#middle.push(true, left.slice(kept.count));
       this.#left = kept;
     }
     const right = this.#right;
     if (right.size > END_BYTES_MAX) {
       let kept = right.slice(right.countToReach(right.size - (right.size % CHUNK_BYTES_MAX)) - 1);
-      if (kept.size > END_BYTES_MAX) kept = EMPTY_RUN;
+      if (kept.size > END_BYTES_MAX) kept = EMPTY_PACK;
       this.#middle.push(false, right.slice(0, right.count - kept.count));
       this.#right = kept;
     }

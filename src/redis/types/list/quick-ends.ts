@@ -12,7 +12,7 @@ import { requireIntact } from '../../rows/intact.js';
 import { varintAt, varintEnd } from '../table/varint-at.js';
 import { SHORT_BYTES_MAX } from './element-rows.js';
 import { END_BYTES_MAX, PACKED_BYTES_MAX, type Side } from './list.js';
-import { isReferenceAt, itemBytes, itemEnd, payloadStart, putItem } from './run.js';
+import { isReferenceAt, itemBytes, itemEnd, payloadStart, putItem } from './pack.js';
 
 /** The fields of a head (list.ts), and their offsets in it. */
 interface Ends {

@@ -12,12 +12,12 @@ const LINES_STEP = 500;
  */
 const EDITS_MAX = 1000;
 
-interface Run {
+interface Hunk {
   readonly kind: 'same' | 'added' | 'removed';
   readonly lines: readonly string[];
 }
 
-function runsOf(before: string | undefined, after: string | undefined): Run[] {
+function hunksOf(before: string | undefined, after: string | undefined): Hunk[] {
   const [old, now] = [before?.split('\n') ?? [], after?.split('\n') ?? []];
   const changes = diffArrays(old, now, { maxEditLength: EDITS_MAX });
   if (changes === undefined) {
@@ -43,11 +43,11 @@ export function Difference({
   readonly before: string | undefined;
   readonly after: string | undefined;
 }): JSX.Element {
-  const runs = useMemo(() => runsOf(before, after), [before, after]);
+  const hunks = useMemo(() => hunksOf(before, after), [before, after]);
   return (
     <div class="difference" role="group" aria-label="Difference">
-      {runs.map(({ kind, lines }, at) => {
-        const [head, tail] = [at === 0 ? 0 : context, at === runs.length - 1 ? 0 : context];
+      {hunks.map(({ kind, lines }, at) => {
+        const [head, tail] = [at === 0 ? 0 : context, at === hunks.length - 1 ? 0 : context];
         const folded = lines.length - head - tail;
         if (kind !== 'same' || folded <= context) return <Lines kind={kind} lines={lines} />;
         return (
@@ -64,7 +64,7 @@ export function Difference({
 
 const TAGS = { same: 'div', added: 'ins', removed: 'del' } as const;
 
-function Lines({ kind, lines }: Run): JSX.Element {
+function Lines({ kind, lines }: Hunk): JSX.Element {
   const [shown, more] = useMore(lines.length, LINES_STEP, 'lines');
   const Tag = TAGS[kind];
   return (

@@ -1,5 +1,5 @@
 /**
- * A run: neighbouring items of a list, in one piece of memory. Runs never change. See
+ * A pack holds neighbouring items of a list in one piece of memory, like the listpack of Redis. Packs never change. See
  * docs/internals/formats/redis-list.md.
  *
  *   item       varint (2 * payload length + is reference), of 1 or 2 bytes | payload
@@ -37,7 +37,7 @@ export function itemEnd(bytes: Uint8Array, at: number): number {
 }
 
 /** `count` items in bytes[start, end). */
-export class Run {
+export class Pack {
   constructor(
     readonly bytes: Uint8Array,
     readonly start: number,
@@ -45,11 +45,11 @@ export class Run {
     readonly count: number,
   ) {}
 
-  /** Validates stored bytes and wraps them in a run. @throws RedisError unless they are exactly `count` items */
-  static stored(bytes: Uint8Array, start: number, end: number, count: number): Run {
-    const run = new Run(bytes, start, end, count);
-    requireIntact(end <= bytes.length && count <= run.size && run.#skip(start, count) === end);
-    return run;
+  /** Validates stored bytes and wraps them in a pack. @throws RedisError unless they are exactly `count` items */
+  static stored(bytes: Uint8Array, start: number, end: number, count: number): Pack {
+    const pack = new Pack(bytes, start, end, count);
+    requireIntact(end <= bytes.length && count <= pack.size && pack.#skip(start, count) === end);
+    return pack;
   }
 
   /** The size in bytes. */
@@ -57,17 +57,17 @@ export class Run {
     return this.end - this.start;
   }
 
-  /** The items [from, to), without a copy. Either bound may lie outside the run. */
-  slice(from: number, to = this.count): Run {
+  /** The items [from, to), without a copy. Either bound may lie outside the pack. */
+  slice(from: number, to = this.count): Pack {
     const first = Math.max(from, 0);
     const count = Math.min(to, this.count) - first;
-    if (count <= 0) return EMPTY_RUN;
+    if (count <= 0) return EMPTY_PACK;
     if (count === this.count) return this;
     const start = this.#skip(this.start, first);
-    return new Run(this.bytes, start, to >= this.count ? this.end : this.#skip(start, count), count);
+    return new Pack(this.bytes, start, to >= this.count ? this.end : this.#skip(start, count), count);
   }
 
-  /** How many of the first items it takes to reach `size` bytes; all when the run is shorter. */
+  /** How many of the first items it takes to reach `size` bytes; all when the pack is shorter. */
   countToReach(size: number): number {
     const end = Math.min(this.start + size, this.end);
     let count = 0;
@@ -76,9 +76,9 @@ export class Run {
   }
 
   /** Pieces of about equal size. Only a single item makes a piece longer than `sizeMax`. */
-  split(sizeMax: number): Run[] {
+  split(sizeMax: number): Pack[] {
     const target = this.size / Math.ceil(this.size / sizeMax);
-    const pieces: Run[] = [];
+    const pieces: Pack[] = [];
     for (let at = this.start; at < this.end;) {
       const start = at;
       let count = 0;
@@ -86,7 +86,7 @@ export class Run {
         at = itemEnd(this.bytes, at);
         count++;
       } while (at < this.end && at - start < target && itemEnd(this.bytes, at) - start <= sizeMax);
-      pieces.push(new Run(this.bytes, start, at, count));
+      pieces.push(new Pack(this.bytes, start, at, count));
     }
     return pieces;
   }
@@ -105,17 +105,17 @@ export class Run {
   }
 }
 
-export const EMPTY_RUN = new Run(new Uint8Array(0), 0, 0, 0);
+export const EMPTY_PACK = new Pack(new Uint8Array(0), 0, 0, 0);
 
-export function joinRuns(runs: readonly Run[]): Run {
+export function joinPacks(packs: readonly Pack[]): Pack {
   let size = 0;
   let count = 0;
-  for (const run of runs) {
-    size += run.size;
-    count += run.count;
+  for (const pack of packs) {
+    size += pack.size;
+    count += pack.count;
   }
   const bytes = pooledBytes(size);
   let at = 0;
-  for (const run of runs) at = run.copyTo(bytes, at);
-  return new Run(bytes, 0, size, count);
+  for (const pack of packs) at = pack.copyTo(bytes, at);
+  return new Pack(bytes, 0, size, count);
 }
