@@ -39,8 +39,8 @@ export const ALL: JoinRule = { countMin: 2, largestMax: 1, ingestedBytesMax: Inf
 /**
  * Yields groups of adjacent `tables` (a whole sorted level) that fit into one table of `tableBytes`. No group includes
  * or spans a table that `mayJoin` rejects. Each group is the longest that the rule allows from its first table, and
- * groups may overlap. The tables of the deeper levels (`below`) in the gaps between members may total at most one
- * table: the merged table will overlap them and force their rewrite, which the separate members would not.
+ * groups may overlap. The tables of the deeper levels (`below`) in the gaps between a group's tables may total at most
+ * one table: the merged table will overlap them and force their rewrite, which the separate tables would not.
  */
 export function* smallNeighbours(
   tables: readonly TableMeta[],

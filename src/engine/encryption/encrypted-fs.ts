@@ -112,7 +112,7 @@ type Changed =
   | 'openThreads';
 type Unchanged = Omit<Fs, Changed>;
 
-/** The type makes the compiler demand an entry for each member that `Fs` gains. */
+/** The type makes the compiler demand an entry for each property that `Fs` gains. */
 const UNCHANGED: Record<keyof Unchanged, true> = {
   list: true,
   makeDirectory: true,
@@ -132,15 +132,15 @@ const UNCHANGED: Record<keyof Unchanged, true> = {
   simulateThread: true,
 };
 
-/** Returns the members that only pass a call on. An optional member that `fs` lacks stays absent. */
+/** Returns the properties that only pass a call on. An optional property that `fs` lacks stays absent. */
 function unchangedPartOf(fs: Fs): Unchanged {
-  const members = fs as unknown as Record<string, unknown>;
+  const properties = fs as unknown as Record<string, unknown>;
   const part: Record<string, unknown> = {};
   for (const name of Object.keys(UNCHANGED)) {
-    if (typeof members[name] === 'function') {
-      part[name] = (...args: unknown[]) => (members[name] as (...all: unknown[]) => unknown).apply(fs, args);
-    } else if (members[name] !== undefined) {
-      part[name] = members[name];
+    if (typeof properties[name] === 'function') {
+      part[name] = (...args: unknown[]) => (properties[name] as (...all: unknown[]) => unknown).apply(fs, args);
+    } else if (properties[name] !== undefined) {
+      part[name] = properties[name];
     }
   }
   return part as Unchanged;

@@ -28,5 +28,5 @@ function copyOf(value: unknown, depth: number): unknown {
   if (isDate(value)) return new Date(value);
   if (isPrefixEnd(value)) return endOf(copyOf(prefixIn(value), depth + 1));
   if (Object.getPrototypeOf(value) !== Object.prototype) return value;
-  return Object.fromEntries(Object.entries(value).map(([name, member]) => [name, copyOf(member, depth + 1)]));
+  return Object.fromEntries(Object.entries(value).map(([name, property]) => [name, copyOf(property, depth + 1)]));
 }

@@ -6,7 +6,7 @@
 
 import { helpSubcommand, type Subcommands } from '../arguments/arguments.js';
 import type { Client, CommandCaller, SessionCommand } from '../client.js';
-import type { Member } from '../group/roster.js';
+import type { KnownGateway } from '../group/roster.js';
 import { hostAndPort } from '../group/sentinel.js';
 import { GATEWAY_DOWN } from '../protocol/error-text.js';
 import { NIL_ARRAY, OK, RedisError, type Reply, ReplyMap, SimpleString } from '../protocol/reply.js';
@@ -21,7 +21,7 @@ interface Gateways {
   readonly own: string;
   readonly primary: string;
   readonly epoch: number;
-  readonly members: readonly Member[];
+  readonly gateways: readonly KnownGateway[];
 }
 
 const NO_SUCH_MASTER = new RedisError('ERR No such master with that name');
@@ -54,11 +54,11 @@ function gatewaysOf({ server, localAddress }: Client): Gateways {
   const own = sentinel?.address ?? server.config.announcedAddress ?? localAddress;
   if (!/:\d+$/.test(own)) throw NO_ADDRESS;
   const { primary = own, epoch = 0 } = sentinel?.election ?? {};
-  const members = [...(sentinel?.roster.members.values() ?? [])];
-  if (members.every(({ address }) => address !== own)) {
-    members.push({ address: own, runId: server.runId, isDown: false });
+  const gateways = [...(sentinel?.roster.gateways.values() ?? [])];
+  if (gateways.every(({ address }) => address !== own)) {
+    gateways.push({ address: own, runId: server.runId, isDown: false });
   }
-  return { name: server.config.sentinelName, own, primary, epoch, members };
+  return { name: server.config.sentinelName, own, primary, epoch, gateways };
 }
 
 function isOurName({ server }: Client, args: readonly Buffer[]): boolean {
@@ -78,14 +78,14 @@ function named(
 }
 
 /** Sentinel sends every field as a string, also in RESP3. */
-function instance(name: string, role: string, member: Member, more: Fields): Reply {
-  const [ip, port] = hostAndPort(member.address);
+function instance(name: string, role: string, gateway: KnownGateway, more: Fields): Reply {
+  const [ip, port] = hostAndPort(gateway.address);
   const fields: Fields = [
     ['name', name],
     ['ip', ip],
     ['port', port],
-    ['runid', member.runId],
-    ['flags', member.isDown ? `s_down,${role},disconnected` : role],
+    ['runid', gateway.runId],
+    ['flags', gateway.isDown ? `s_down,${role},disconnected` : role],
     ['link-pending-commands', 0],
     ['link-refcount', 1],
     ['last-ping-sent', 0],
@@ -97,15 +97,15 @@ function instance(name: string, role: string, member: Member, more: Fields): Rep
   return new ReplyMap(fields.map(([field, value]) => [field, String(value)]));
 }
 
-function master({ name, primary, epoch, members }: Gateways): Reply {
-  const runId = members.find(({ address }) => address === primary)?.runId ?? '';
+function master({ name, primary, epoch, gateways }: Gateways): Reply {
+  const runId = gateways.find(({ address }) => address === primary)?.runId ?? '';
   return instance(name, 'master', { address: primary, runId, isDown: false }, [
     ['info-refresh', 0],
     ['role-reported', 'master'],
     ['role-reported-time', 0],
     ['config-epoch', epoch],
-    ['num-slaves', members.filter(({ address }) => address !== primary).length],
-    ['num-other-sentinels', members.length - 1],
+    ['num-slaves', gateways.filter(({ address }) => address !== primary).length],
+    ['num-other-sentinels', gateways.length - 1],
     ['quorum', 1],
     ['failover-timeout', DOWN_AFTER_MS],
     ['parallel-syncs', 1],
@@ -122,7 +122,7 @@ async function masters(client: Client): Promise<Reply> {
   return [master(handshake.hasSentConfig ? gatewaysOf(client) : await settledGatewaysOf(client, false))];
 }
 
-function replicas({ primary, members }: Gateways): Reply {
+function replicas({ primary, gateways }: Gateways): Reply {
   const [host, port] = hostAndPort(primary);
   const more: Fields = [
     ['info-refresh', 0],
@@ -136,35 +136,35 @@ function replicas({ primary, members }: Gateways): Reply {
     ['slave-repl-offset', 0],
     ['replica-announced', 1],
   ];
-  return members
+  return gateways
     .filter(({ address }) => address !== primary)
-    .map((member) => instance(member.address, 'slave', member, more));
+    .map((gateway) => instance(gateway.address, 'slave', gateway, more));
 }
 
-function sentinels({ own, members }: Gateways): Reply {
+function sentinels({ own, gateways }: Gateways): Reply {
   const more: Fields = [
     ['last-hello-message', 0],
     ['voted-leader', '?'],
     ['voted-leader-epoch', 0],
   ];
-  return members
+  return gateways
     .filter(({ address }) => address !== own)
-    .map((member) => instance(member.runId, 'sentinel', member, more));
+    .map((gateway) => instance(gateway.runId, 'sentinel', gateway, more));
 }
 
 /**
  * The gateway that gets the command becomes the primary. If it is the primary already, it hands over to another one.
  */
-async function failover({ own, primary, members }: Gateways, { server }: Client): Promise<Reply> {
-  const other = members.find(({ address, isDown }) => address !== primary && !isDown);
+async function failover({ own, primary, gateways }: Gateways, { server }: Client): Promise<Reply> {
+  const other = gateways.find(({ address, isDown }) => address !== primary && !isDown);
   const next = own === primary ? other?.address : own;
   if (next === undefined) return NO_REPLICA;
   await server.group?.sentinel?.election.appoint(next);
   return OK;
 }
 
-function checkQuorum({ members }: Gateways): Reply {
-  const usable = members.filter(({ isDown }) => !isDown).length;
+function checkQuorum({ gateways }: Gateways): Reply {
+  const usable = gateways.filter(({ isDown }) => !isDown).length;
   return new SimpleString(`OK ${usable} usable Sentinels. Quorum and failover authorization can be reached`);
 }
 

@@ -10,7 +10,7 @@ import type { Clock } from '../../base/env.js';
 import { watchName } from '../backend.js';
 import type { SharedRows } from './cluster-link.js';
 
-export interface Member {
+export interface KnownGateway {
   readonly address: string;
   readonly runId: string;
   readonly isDown: boolean;
@@ -22,12 +22,12 @@ const DOWN_MS = 3500;
 
 export class Roster {
   /** The gateways by address, including this one. */
-  members: ReadonlyMap<string, Member> = new Map();
-  readonly #own: Omit<Member, 'isDown'>;
+  gateways: ReadonlyMap<string, KnownGateway> = new Map();
+  readonly #own: Omit<KnownGateway, 'isDown'>;
   readonly #prefix: string;
   readonly #rows: SharedRows;
   readonly #clock: Clock;
-  readonly #onChange: (member: Member, isNew: boolean) => void;
+  readonly #onChange: (gateway: KnownGateway, isNew: boolean) => void;
   #rounds = 0;
   /** The monotonic time at which the next round is due, or Infinity during a round. */
   #dueMs = 0;
@@ -36,9 +36,9 @@ export class Roster {
 
   /** `onChange` is called for a gateway that has joined, gone down or come back. */
   constructor(
-    own: Omit<Member, 'isDown'>,
+    own: Omit<KnownGateway, 'isDown'>,
     parts: { readonly rows: SharedRows; readonly clock: Clock; readonly accessClass: string },
-    onChange: (member: Member, isNew: boolean) => void,
+    onChange: (gateway: KnownGateway, isNew: boolean) => void,
   ) {
     this.#own = own;
     this.#prefix = `gateways/${parts.accessClass}/`;
@@ -54,11 +54,11 @@ export class Roster {
 
   /** Counts another gateway as down until it rewrites its row. */
   doubt(address: string): void {
-    const member = this.members.get(address);
+    const gateway = this.gateways.get(address);
     if (address === this.#own.address) return;
     this.#doubted = { address, sinceMs: this.#clock.monotonicMs() };
-    if (member !== undefined) {
-      this.members = new Map([...this.members, [address, { ...member, isDown: true }]]);
+    if (gateway !== undefined) {
+      this.gateways = new Map([...this.gateways, [address, { ...gateway, isDown: true }]]);
     }
   }
 
@@ -77,18 +77,18 @@ export class Roster {
     this.#rounds++;
     this.#dueMs = startMs + ROUND_MS;
     if (rows === undefined) return;
-    const members = rows.map(({ name, value, leftMs }): Member => {
+    const gateways = rows.map(({ name, value, leftMs }): KnownGateway => {
       const ageMs = TTL_MS - leftMs;
       const isDoubted = name === this.#doubted.address && listedMs - ageMs < this.#doubted.sinceMs;
       const isDown = name !== address && (ageMs > DOWN_MS || isDoubted);
       return { address: name, runId: watchName(value), isDown };
     });
-    const before = this.members;
-    this.members = new Map(members.map((member) => [member.address, member]));
-    for (const member of members) {
-      const known = before.get(member.address);
-      if (member.address === address || known?.isDown === member.isDown) continue;
-      if (known !== undefined || !member.isDown) this.#onChange(member, known === undefined);
+    const before = this.gateways;
+    this.gateways = new Map(gateways.map((gateway) => [gateway.address, gateway]));
+    for (const gateway of gateways) {
+      const known = before.get(gateway.address);
+      if (gateway.address === address || known?.isDown === gateway.isDown) continue;
+      if (known !== undefined || !gateway.isDown) this.#onChange(gateway, known === undefined);
     }
   }
 }

@@ -9,7 +9,7 @@ import type { GatewayConfig } from '../config/config.js';
 import type { Broker } from '../push/broker.js';
 import type { SharedRows } from './cluster-link.js';
 import { Election } from './election.js';
-import { type Member, Roster } from './roster.js';
+import { type KnownGateway, Roster } from './roster.js';
 import type { SharedState } from './shared-state.js';
 
 export interface SentinelParts {
@@ -44,7 +44,9 @@ export class Sentinel {
     this.accessClass = parts.accessClass;
     this.#parts = parts;
     this.election = new Election(address, parts, (from, to) => this.#onSwitch(from, to));
-    this.roster = new Roster({ address, runId: parts.runId }, parts, (member, isNew) => this.#onMember(member, isNew));
+    this.roster = new Roster({ address, runId: parts.runId }, parts, (gateway, isNew) =>
+      this.#onGateway(gateway, isNew),
+    );
   }
 
   /** True once a Sentinel query has reached any gateway of this access class. */
@@ -73,7 +75,7 @@ export class Sentinel {
     this.#publish('+switch-master', [name, ...hostAndPort(from), ...hostAndPort(to)]);
   }
 
-  #onMember({ address, runId, isDown }: Member, isNew: boolean): void {
+  #onGateway({ address, runId, isDown }: KnownGateway, isNew: boolean): void {
     const { primary = this.address } = this.election;
     const master = ['@', this.#parts.config.sentinelName, ...hostAndPort(primary)];
     const place = [...hostAndPort(address), ...master];

@@ -64,8 +64,8 @@ export class Columns {
   /** The names as the file has them. */
   readonly #header: readonly string[];
   readonly #names: readonly string[];
-  /** The start of each column's member in an object, or undefined for a column without a name. */
-  readonly #members: readonly (string | undefined)[];
+  /** The start of each column's property in an object, or undefined for a column without a name. */
+  readonly #properties: readonly (string | undefined)[];
   /** A column without a type is text. */
   readonly #types: (ColumnType | undefined)[];
   readonly #keys: readonly number[];
@@ -94,7 +94,7 @@ export class Columns {
     if (names.length > COLUMNS_MAX) {
       throw this.#refusal(`it has more than ${COLUMNS_MAX} columns`, 'Check the line ends of the file');
     }
-    this.#members = names.map((name) => (name === '' ? undefined : `${JSON.stringify(name)}:`));
+    this.#properties = names.map((name) => (name === '' ? undefined : `${JSON.stringify(name)}:`));
     this.#cellsMin = names.findLastIndex((name) => name !== '') + 1;
     this.#keys = (options.keyColumns ?? [DEFAULT_KEY_COLUMN]).map((name) => this.#indexOf(name));
     if (this.#keys.length > 1 && parts.isKeyJson !== true) {
@@ -180,14 +180,14 @@ export class Columns {
   }
 
   #objectOf(cells: readonly string[]): string {
-    const members: string[] = [];
+    const properties: string[] = [];
     for (const [i, cell] of cells.entries()) {
-      const member = this.#members[i];
+      const property = this.#properties[i];
       // A table that does not begin in the first column of its sheet has empty cells where others have an index.
       if ((this.#omitsEmpty || this.#header[i] === '') && cell.trim() === '') continue;
-      if (member !== undefined) members.push(member + this.#jsonOf(cell, i, this.#parts.hasValueDates));
+      if (property !== undefined) properties.push(property + this.#jsonOf(cell, i, this.#parts.hasValueDates));
     }
-    return `{${members.join(',')}}`;
+    return `{${properties.join(',')}}`;
   }
 
   #expiryOf(cells: readonly string[]): string {

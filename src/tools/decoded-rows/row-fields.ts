@@ -12,7 +12,7 @@ import {
   visitMsgpackItems,
 } from '../../library/encoding/msgpack.js';
 import { decodeUtf8 } from '../../library/encoding/utf8.js';
-import { elementsOf, membersOf } from '../json-lines/json-text.js';
+import { elementsOf, propertiesOf } from '../json-lines/json-text.js';
 
 export type Fields = Readonly<Record<string, unknown>>;
 /** The encoded name and value of a field. In JSON, the name includes its colon. */
@@ -58,7 +58,7 @@ export class RowFields {
    */
   split(bytes: Uint8Array): ReadonlyMap<string, FieldBytes> | undefined {
     if (this.encoding === 'json') {
-      const members = membersOf(decodeUtf8(bytes));
+      const members = propertiesOf(decodeUtf8(bytes));
       return new Map(members.map(([name, json]) => [name, [this.encodeName(name), Buffer.from(json)]]));
     }
     try {

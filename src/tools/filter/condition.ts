@@ -5,7 +5,7 @@ import { parseTaggedJson } from '../decoded-rows/tagged-json.js';
 
 export type Comparison = '=' | '!=' | '<' | '<=' | '>' | '>=' | '~';
 
-/** The value of a condition, with one member for each type of field that it can be compared with. */
+/** The value of a condition, with one property for each type of field that it can be compared with. */
 export interface Operand {
   readonly text?: string;
   readonly bytes?: Uint8Array;

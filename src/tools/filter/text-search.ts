@@ -51,9 +51,9 @@ export function textSearch(text: string): (value: unknown) => boolean {
         if (visited.has(next)) continue;
         visited.add(next);
       }
-      for (const member of membersOf(next)) {
-        if (isContainer(member)) pending.push(member);
-        else if (isInLeaf(member)) return true;
+      for (const property of propertiesOf(next)) {
+        if (isContainer(property)) pending.push(property);
+        else if (isInLeaf(property)) return true;
       }
     }
     return false;
@@ -71,7 +71,7 @@ export function isContainer(value: unknown): value is object {
   );
 }
 
-function membersOf(container: object): readonly unknown[] {
+function propertiesOf(container: object): readonly unknown[] {
   if (Array.isArray(container)) return container;
   if (container instanceof Map || container instanceof Set) return [...container.values()];
   return Object.values(container);

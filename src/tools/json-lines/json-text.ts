@@ -67,17 +67,17 @@ export function compactJson(json: string): string {
   return compact + pieces.join('') + json.slice(from);
 }
 
-/** Returns the name and the compact text of each member of an object, including duplicates. */
-export function membersOf(object: string): [name: string, json: string][] {
+/** Returns the name and the compact text of each property of an object, including duplicates. */
+export function propertiesOf(object: string): [name: string, json: string][] {
   const json = compactJson(object);
-  const members: [string, string][] = [];
+  const properties: [string, string][] = [];
   for (let at = 1; json.charCodeAt(at) === QUOTE; at++) {
     const colon = stringEnd(json, at);
     const name = JSON.parse(json.slice(at, colon)) as string;
     at = valueEnd(json, colon + 1);
-    members.push([name, json.slice(colon + 1, at)]);
+    properties.push([name, json.slice(colon + 1, at)]);
   }
-  return members;
+  return properties;
 }
 
 /** Returns the compact text of each element of an array. */
@@ -88,7 +88,7 @@ export function elementsOf(array: string): string[] {
   return elements;
 }
 
-/** Returns the offset of the comma, brace or bracket that follows a member or an element. */
+/** Returns the offset of the comma, brace or bracket that follows a property or an element. */
 function valueEnd(json: string, start: number): number {
   let at = start;
   for (let depth = 0; at < json.length; at++) {

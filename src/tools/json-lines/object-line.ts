@@ -6,7 +6,7 @@
 
 import { NokvError } from '../../base/errors.js';
 import type { ObjectFields } from './import-format.js';
-import { compactJson, membersOf } from './json-text.js';
+import { compactJson, propertiesOf } from './json-text.js';
 import { checkedRow, type JsonParts, parseObject, type parseRow, shown } from './row-line.js';
 
 /** Returns a replacement for `parseRow`. @throws NokvError NOKV_INVALID for a tuple without a key encoding */
@@ -23,10 +23,10 @@ export function objectParser(
   return (line) => {
     const parsed = parseObject(line);
     if (typeof parsed === 'string') return { problem: parsed };
-    const members = membersOf(line);
+    const properties = propertiesOf(line);
     const texts: string[] = [];
     for (const name of wanted) {
-      const [first, second] = members.filter(([one]) => one === name);
+      const [first, second] = properties.filter(([one]) => one === name);
       if (first === undefined) return { problem: `it has no field ${shown(name)}` };
       if (second !== undefined) return { problem: `it has the field ${shown(name)} twice` };
       texts.push(first[1]);

@@ -24,7 +24,7 @@ import { NokvError } from '../../base/errors.js';
 import { KEY_BYTES_MAX, LINE_BYTES_MAX, MIB } from '../../base/limits.js';
 import { jsonErrorReason } from '../../base/text/secrets.js';
 import type { Row } from '../../engine/read/row.js';
-import { membersOf, problemOfSize } from './json-text.js';
+import { problemOfSize, propertiesOf } from './json-text.js';
 
 /** Tells which parts of a row are JSON text, which a line holds as a nested value instead of as a string. */
 export interface JsonParts {
@@ -156,15 +156,15 @@ function adviceFor(given: object): string {
 
 /** Replaces the fields that hold nested JSON with their text. Returns what is wrong with the line, if anything. */
 function takeNested(line: string, given: Record<string, unknown>, parts: JsonParts): string | undefined {
-  const members = membersOf(line);
-  if (members.length !== Object.keys(given).length) return 'it has a duplicate field';
+  const properties = propertiesOf(line);
+  if (properties.length !== Object.keys(given).length) return 'it has a duplicate field';
   for (const [name, isJson] of [
     ['key', parts.isKeyJson],
     ['value', parts.isValueJson],
   ] as const) {
     if (isJson !== true) continue;
     if (`${name}_base64` in given) return `it has "${name}_base64", although its ${name} must be JSON`;
-    given[name] = members.find(([one]) => one === name)?.[1];
+    given[name] = properties.find(([one]) => one === name)?.[1];
   }
   return undefined;
 }
@@ -224,13 +224,13 @@ export function encodeRow(row: PrintedRow): string {
   return `{${keyField(row)},${valueFields(row)}${expiry}${isRedis ? ',"redis":true' : ''}}`;
 }
 
-/** Returns the member of a line that holds the key. */
+/** Returns the property of a line that holds the key. */
 export function keyField({ key, isKeyJson }: PrintedRow): string {
   if (isKeyJson === true) return `"key":${asBuffer(key).toString()}`;
   return isUtf8(key) ? `"key":${jsonText(key)}` : `"key_base64":"${base64(key)}"`;
 }
 
-/** Returns the members of a line that hold the type, if there is one, and the value. @throws like `encodeRow` */
+/** Returns the properties of a line that hold the type, if there is one, and the value. @throws like `encodeRow` */
 export function valueFields({ key, value, type, isValueJson }: PrintedRow): string {
   const typeField = type === undefined ? '' : `"type":"${type}",`;
   if (isValueJson === true) {

@@ -8,7 +8,7 @@ import { TEXT_TIME_MS_MAX, timeText } from '../../../base/text/time-text.js';
 import { parseTaggedJson } from '../../../tools/decoded-rows/tagged-json.js';
 import { parseText } from '../../format/key-format.js';
 
-/** One value that a text can stand for. All members are tagged JSON. */
+/** One value that a text can stand for. All properties are tagged JSON. */
 export interface Reading {
   readonly json: string;
   /** The bounds of the values of the same type in the encoding `ordered`. Only numbers, dates and texts have them. */

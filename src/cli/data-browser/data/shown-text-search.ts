@@ -46,11 +46,11 @@ function leafTestOf(text: string): Test | undefined {
 function someLeaf(value: unknown, test: Test): boolean {
   const containers = new Set<object>([[value]]);
   for (const container of containers) {
-    const members: Iterable<unknown> =
+    const properties: Iterable<unknown> =
       container instanceof Map || container instanceof Set ? container.values() : Object.values(container);
-    for (const member of members) {
-      if (isContainer(member)) containers.add(member);
-      else if (test(member)) return true;
+    for (const property of properties) {
+      if (isContainer(property)) containers.add(property);
+      else if (test(property)) return true;
     }
   }
   return false;

@@ -7,11 +7,11 @@ import { CELL_LENGTH_MAX } from './limits.js';
 import type { Cell } from './messages.js';
 
 export interface JsonNode {
-  /** The name of an object's member. */
+  /** The name of an object's property. */
   readonly name: string | undefined;
   /** The node's part of the source text. */
   text: string;
-  /** The members of an object or the elements of an array. Any other value has none. */
+  /** The properties of an object or the elements of an array. Any other value has none. */
   readonly children: JsonNode[] | undefined;
 }
 
@@ -44,7 +44,7 @@ export function parseTree(json: string): JsonNode {
 }
 
 /**
- * Returns the JSON with one member or element per line. A tagged scalar, such as `{"$date": "…"}`, stays on one line.
+ * Returns the JSON with one property or element per line. A tagged scalar, such as `{"$date": "…"}`, stays on one line.
  */
 export function prettyJson(json: string): string {
   const tokens = json.match(TOKEN) ?? [];
@@ -117,7 +117,7 @@ export function typed(node: JsonNode, isTagged: boolean): TypedNode {
   }
 }
 
-/** Converts the pair of a Map into a member that has the JSON of the key as its name. */
+/** Converts the pair of a Map into a property that has the JSON of the key as its name. */
 function mapEntry(pair: JsonNode): JsonNode {
   const [key = pair, value = pair] = pair.children ?? [];
   return { ...value, name: key.text };

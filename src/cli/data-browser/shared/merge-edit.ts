@@ -26,14 +26,14 @@ export function mergeEdit(base: string, edited: string, current: string): { json
       if (theirs !== was && theirs !== mine) overwritten.push(path.join('.') || WHOLE_VALUE);
       return nodes[1]?.text;
     }
-    const members = [...new Set([...theirFields.keys(), ...myFields.keys()])].flatMap((name) => {
+    const properties = [...new Set([...theirFields.keys(), ...myFields.keys()])].flatMap((name) => {
       const text = merged(
         objects.map((fields) => fields?.get(name)),
         [...path, name],
       );
       return text === undefined ? [] : [`${JSON.stringify(name)}:${text}`];
     });
-    return `{${members.join(',')}}`;
+    return `{${properties.join(',')}}`;
   };
   return { json: merged([base, edited, current].map(parseTree), []) as string, overwritten };
 }

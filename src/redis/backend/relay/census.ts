@@ -2,8 +2,8 @@
  * Counts the subscribers of channels at the other gateways, on demand, so that a subscription needs no write of its
  * own.
  *
- * A gateway with subscribers registers as a member and watches for queries. To count, a gateway writes a query row and
- * adds up the reply rows of all members. All rows are in the internal column family and have a TTL.
+ * A gateway with subscribers registers as a responder and watches for queries. To count, a gateway writes a query row
+ * and adds up the reply rows of all responders. All rows are in the internal column family and have a TTL.
  *
  *   redis/members/GATEWAY          empty; renewed while the gateway has subscribers
  *   redis/questions/QUERY          the channels, encoded as messages without payload (message-row.ts)
@@ -24,14 +24,14 @@ import { decodeMessageRow, encodeMessageRow } from './message-row.js';
 import { writeInternalRow } from './outbox.js';
 import { Subscriber, type RelayHost } from './subscriber.js';
 
-const MEMBERS = 'redis/members/';
+const RESPONDERS = 'redis/members/';
 const QUESTIONS = 'redis/questions/';
 const ANSWERS = 'redis/answers/';
 const ROW_TTL_MS = 15_000;
 const RENEW_MS = 5000;
-/** A member that does not reply within this time is assumed to be dead. */
+/** A responder that does not reply within this time is assumed to be dead. */
 const ANSWER_MS = 2000;
-const MEMBERS_MAX = 10_000;
+const RESPONDERS_MAX = 10_000;
 const COUNT_BYTES = 4;
 
 type Count = (name: ChannelName) => number;
@@ -42,10 +42,10 @@ export class Census {
   #queries = 0;
   /** Counts the local subscribers of a channel. It is set while this gateway has subscribers. */
   #count: Count | undefined;
-  /** Watches the queries for as long as this gateway's member row may exist. */
+  /** Watches the queries for as long as this gateway's responder row may exist. */
   #subscriber: Subscriber | undefined;
   #renewal: Timer | undefined;
-  /** True if the member row is no longer renewed and is about to expire. */
+  /** True if the responder row is no longer renewed and is about to expire. */
   #isLeaving = false;
 
   constructor(host: RelayHost, id: string) {
@@ -53,7 +53,7 @@ export class Census {
     this.#id = id;
   }
 
-  /** Implements `Relay.answerCounts`: registers this gateway as a member. */
+  /** Implements `Relay.answerCounts`: registers this gateway as a responder. */
   join(count: Count): StopListening {
     this.#count = count;
     if (this.#subscriber === undefined) {
@@ -70,7 +70,7 @@ export class Census {
 
   /** Implements `Relay.countElsewhere`: returns the number of subscribers at other gateways for each channel. */
   async countElsewhere(names: readonly ChannelName[]): Promise<number[]> {
-    const awaited = await this.#otherMembers();
+    const awaited = await this.#otherResponders();
     let counts = names.map(() => 0);
     if (awaited.size === 0) return counts;
     const number = ++this.#queries;
@@ -102,7 +102,7 @@ export class Census {
     }
   }
 
-  /** Stops renewing the member row and replying to queries. */
+  /** Stops renewing the responder row and replying to queries. */
   leave(): void {
     this.#renewal?.cancel();
     this.#subscriber?.stop();
@@ -119,7 +119,7 @@ export class Census {
     }
     this.#renewal = clock.setTimer(RENEW_MS, () => this.#renew());
     // A failure is ignored, because the next renewal writes the row again.
-    this.#write(MEMBERS + this.#id, EMPTY_BYTES).catch(() => undefined);
+    this.#write(RESPONDERS + this.#id, EMPTY_BYTES).catch(() => undefined);
   }
 
   #reply({ key, value }: ChangedRow): void {
@@ -132,11 +132,11 @@ export class Census {
     this.#write(`${ANSWERS}${question}/${this.#id}`, answer).catch(() => undefined);
   }
 
-  async #otherMembers(): Promise<Set<string>> {
-    const limits = { rowsMax: MEMBERS_MAX, bytesMax: MIB, at: undefined };
-    const range = { ...rangeOf(MEMBERS), isReverse: false, isKeysOnly: true };
+  async #otherResponders(): Promise<Set<string>> {
+    const limits = { rowsMax: RESPONDERS_MAX, bytesMax: MIB, at: undefined };
+    const range = { ...rangeOf(RESPONDERS), isReverse: false, isKeysOnly: true };
     const answer = await this.#host.calls.run('read', { kind: 'scan', ...range, ...limits }, 0);
-    const ids = resultOf('scan', answer).rows.map(({ key }) => watchName(key).slice(MEMBERS.length));
+    const ids = resultOf('scan', answer).rows.map(({ key }) => watchName(key).slice(RESPONDERS.length));
     return new Set(ids.filter((id) => id !== this.#id));
   }
 

@@ -37,8 +37,8 @@ const PROBE = {
   at: undefined,
 } as const;
 
-/** For this long, the members of the regions are assumed to be unchanged. */
-const MEMBERS_MS = 2000;
+/** For this long, the peers of the regions are assumed to be unchanged. */
+const PEERS_MS = 2000;
 /** A node that has not sent its status by then is left out. */
 const STATUS_MS = 500;
 
@@ -165,7 +165,7 @@ class ClusterReplicaCounts implements ReplicaCounts {
   }
 
   guaranteed(): number | Promise<number> {
-    if (this.#clock.monotonicMs() - this.#countedMs < MEMBERS_MS) return this.#guaranteed;
+    if (this.#clock.monotonicMs() - this.#countedMs < PEERS_MS) return this.#guaranteed;
     return this.#survey().then(() => this.#guaranteed);
   }
 

@@ -11,7 +11,7 @@ const CHILDREN_STEP = 100;
 const CHARACTERS_STEP = 4096;
 const DUMP_STEP = 512;
 const DUMP_LINE_BYTES = 8;
-/** A container begins open above this depth, unless it has many members. */
+/** A container begins open above this depth, unless it has many children. */
 const OPEN_DEPTH = 2;
 const OPEN_CHILDREN_MAX = 12;
 
@@ -68,7 +68,7 @@ export function ValueView({ row }: { readonly row: Pick<RowDetail, 'form' | 'tex
       </div>
     );
   }
-  return <Members parent={value} isTagged={form === 'tagged'} depth={0} first={row.part?.from ?? 0} />;
+  return <Children parent={value} isTagged={form === 'tagged'} depth={0} first={row.part?.from ?? 0} />;
 }
 
 /** Returns how many of `total` items to show, and the button that shows more. */
@@ -113,7 +113,7 @@ interface TreeProps {
 }
 
 /** `first` is the position of the first element. */
-function Members({
+function Children({
   parent,
   first = 0,
   ...props
@@ -123,14 +123,14 @@ function Members({
   return (
     <ul class="tree">
       {children.slice(0, shown).map((node, at) => (
-        <Member {...props} node={node} name={node.name ?? String(first + at)} />
+        <Child {...props} node={node} name={node.name ?? String(first + at)} />
       ))}
       {more && <li>{more}</li>}
     </ul>
   );
 }
 
-function Member({
+function Child({
   node,
   name,
   isTagged,
@@ -160,7 +160,7 @@ function Member({
         {label}
         <span class="soft">{isOpen ? size : cellOf(node, isTagged).text}</span>
       </button>
-      {isOpen && <Members parent={value} isTagged={isTagged} depth={depth + 1} />}
+      {isOpen && <Children parent={value} isTagged={isTagged} depth={depth + 1} />}
     </li>
   );
 }
