@@ -91,7 +91,7 @@ export class ChainWriter {
   /** The nonces that were added since the last closed chunk. */
   readonly #nonces = new Set<string>();
   /** The monotonic time from which the store accepts the next head. */
-  #headTurnMs = -Infinity;
+  #headDueMs = -Infinity;
   /** True if a closed chunk was stored after the last head. */
   #isHeadBehind = false;
 
@@ -124,7 +124,7 @@ export class ChainWriter {
     const writer = new ChainWriter(parts, chain.id, header.point as LogPoint);
     // The previous writer may have stored the head, or the tip, a moment ago.
     writer.#noteHeadWrite();
-    if (!chain.isHead(tip)) await writer.waitForHeadTurn();
+    if (!chain.isHead(tip)) await writer.waitUntilHeadIsDue();
     // The head is about to be replaced, but it may be the only proof that a full backup belongs to the chain
     // (bases.ts). Any other tip may not be durable, because its writer has stopped before the next head.
     await put(parts, tip.name, bytes);
@@ -163,22 +163,22 @@ export class ChainWriter {
    * Waits until the store accepts the next head, without keeping the process alive. @throws (rejects) the reason of the
    * signal
    */
-  async waitForHeadTurn(): Promise<void> {
+  async waitUntilHeadIsDue(): Promise<void> {
     const { env, signal } = this.#parts;
-    while (this.#untilHeadTurnMs() > 0) {
-      await sleepUntilAborted(env.clock, Math.ceil(this.#untilHeadTurnMs()), signal);
+    while (this.#untilHeadIsDueMs() > 0) {
+      await sleepUntilAborted(env.clock, Math.ceil(this.#untilHeadIsDueMs()), signal);
       signal.throwIfAborted();
     }
   }
 
-  #untilHeadTurnMs(): number {
-    return this.#headTurnMs - this.#parts.env.clock.monotonicMs();
+  #untilHeadIsDueMs(): number {
+    return this.#headDueMs - this.#parts.env.clock.monotonicMs();
   }
 
   /** The interval counts from the answer, because the server may have applied the put at any time before it. */
   #noteHeadWrite(): void {
     const { env, store } = this.#parts;
-    this.#headTurnMs = env.clock.monotonicMs() + (store.rewriteIntervalMs ?? 0);
+    this.#headDueMs = env.clock.monotonicMs() + (store.rewriteIntervalMs ?? 0);
   }
 
   async add({
@@ -283,7 +283,7 @@ export class ChainWriter {
   }
 
   async #storeHead(): Promise<void> {
-    if (this.#untilHeadTurnMs() > 0) return;
+    if (this.#untilHeadIsDueMs() > 0) return;
     await put(this.#parts, headName(this.chain), encodeChunk(this.#header(), EMPTY_BYTES).bytes);
     this.#noteHeadWrite();
     this.#isHeadBehind = false;

@@ -379,7 +379,7 @@ class Follower implements LogFollower {
     const { clock } = this.#env;
     // The target may limit how often the chain's head is replaced. That wait comes before the source is read, so that
     // the next head also serves the waiters that arrive meanwhile.
-    await writer.waitForHeadTurn();
+    await writer.waitUntilHeadIsDue();
     // A checkpoint excludes the current millisecond. Without this pause, a waiter from that millisecond would need a
     // second head.
     const isPaced = (this.#store.rewriteIntervalMs ?? 0) > 0;
@@ -391,7 +391,7 @@ class Follower implements LogFollower {
         batch = await this.#source.next(this.#abort.signal);
       } catch (error) {
         if (!hasCode(error, 'NOKV_HISTORY_GONE')) throw error;
-        await writer.waitForHeadTurn();
+        await writer.waitUntilHeadIsDue();
         await this.#flush(writer);
         await this.#gap(writer.chain, error as NokvError);
         return false;

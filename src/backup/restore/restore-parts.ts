@@ -132,8 +132,8 @@ export function partsOf(tables: readonly RestoreTable[]): Part[] {
 function interleaved(parts: readonly Part[]): Part[] {
   const stride = Math.ceil(parts.length / TABLES_IN_FLIGHT);
   return parts
-    .map((part, i) => ({ part, turn: i % stride }))
-    .sort((a, b) => a.turn - b.turn)
+    .map((part, i) => ({ part, pass: i % stride }))
+    .sort((a, b) => a.pass - b.pass)
     .map(({ part }) => part);
 }
 

@@ -367,7 +367,7 @@ export class ShellRowTransaction {
     const options = { columnFamily, ...(ttlMs > 0 ? { ttlMs } : {}) };
     const row = { key: codec.storedKey(key), value: codec.storedValue(value, key) };
     if (this.#writeDefined !== undefined) {
-      return this.#inTurn(this.#writeDefined, [{ type: 'put', ...row, ...options }]);
+      return this.#serially(this.#writeDefined, [{ type: 'put', ...row, ...options }]);
     }
     this.#transaction.put(row.key, row.value, options);
     this.#hasPlainWrites = true;
@@ -379,14 +379,14 @@ export class ShellRowTransaction {
     const { columnFamily, codec } = this.#scope;
     // All keys are encoded first, so that an invalid one deletes nothing.
     const deletes = keys.map((key) => ({ type: 'del' as const, key: codec.storedKey(key) }));
-    if (this.#writeDefined !== undefined) return this.#inTurn(this.#writeDefined, deletes);
+    if (this.#writeDefined !== undefined) return this.#serially(this.#writeDefined, deletes);
     for (const { key } of deletes) this.#transaction.del(key, { columnFamily });
     this.#hasPlainWrites = true;
     return Promise.resolve();
   }
 
   /** A refused write, such as a duplicate, buffers nothing and leaves the transaction usable. */
-  async #inTurn(write: ReturnType<DefinedWriter['writerIn']>, operations: readonly RowWrite[]): Promise<void> {
+  async #serially(write: ReturnType<DefinedWriter['writerIn']>, operations: readonly RowWrite[]): Promise<void> {
     const written = this.#lastWrite.then(() => write(operations));
     this.#lastWrite = written;
     const refusal = await written;

@@ -206,7 +206,7 @@ export class ChangeHistory {
    * Stores the settings that the open has given, and saves what `begin` has loaded. It must end before the first write.
    */
   open(): Promise<void> {
-    return this.inTurn(this.#trySteps(this.#openSteps()));
+    return this.serially(this.#trySteps(this.#openSteps()));
   }
 
   *#openSteps(): SyncSteps {
@@ -228,13 +228,13 @@ export class ChangeHistory {
   }
 
   /** Runs steps that write into the directory of the history, after all earlier ones. After `close`, it skips them. */
-  inTurn(steps: SyncSteps): Promise<void> {
+  serially(steps: SyncSteps): Promise<void> {
     return this.#isClosed ? Promise.resolve() : this.#queue.run(steps);
   }
 
-  /** Like `inTurn`, for a task whose caller may not wait. It never rejects: an unexpected error ends the watches. */
+  /** Like `serially`, for a task whose caller may not wait. It never rejects: an unexpected error ends the watches. */
   #runAside(steps: SyncSteps): Promise<void> {
-    return this.inTurn(this.#trySteps(steps)).catch((error: unknown) => {
+    return this.serially(this.#trySteps(steps)).catch((error: unknown) => {
       this.#parts.env.log.write('error', 'change history failed', { message: String(error) });
       this.audience?.endAll(error);
     });
@@ -502,7 +502,7 @@ export class ChangeHistory {
    */
   async keep(flushed: FlushedLog): Promise<void> {
     await this.audience?.flushed(flushed.logNumber);
-    await this.inTurn(this.#keepSteps(flushed));
+    await this.serially(this.#keepSteps(flushed));
   }
 
   *#keepSteps(flushed: FlushedLog): SyncSteps {
@@ -549,7 +549,7 @@ export class ChangeHistory {
    */
   beginIngest(ingest: PendingIngest): Promise<void> {
     this.pendingIngest = ingest;
-    return this.inTurn(this.#beginIngestSteps(ingest));
+    return this.serially(this.#beginIngestSteps(ingest));
   }
 
   *#beginIngestSteps(ingest: PendingIngest): SyncSteps {
@@ -580,7 +580,7 @@ export class ChangeHistory {
   /** Removes the record of an ingest that has failed. It must end before writes resume. */
   dropIngest(seq: number): Promise<void> {
     this.pendingIngest = undefined;
-    return this.inTurn(this.#dropIngestSteps(seq));
+    return this.serially(this.#dropIngestSteps(seq));
   }
 
   *#dropIngestSteps(seq: number): SyncSteps {
@@ -603,7 +603,7 @@ export class ChangeHistory {
   async close(): Promise<void> {
     this.audience?.endAll();
     try {
-      await this.inTurn(this.#trySteps(this.#closeSteps()));
+      await this.serially(this.#trySteps(this.#closeSteps()));
     } finally {
       this.#isClosed = true;
       await this.#queue.drained();

@@ -201,7 +201,7 @@ export class IndexPool {
     this.#dropFilters(bytes, false);
     this.#dropFilters(bytes, true);
     const kept = spared === undefined ? 0 : 1;
-    while (this.#bytes + bytes > this.bytesMax && this.#loaded.length > kept) this.#turn(spared);
+    while (this.#bytes + bytes > this.bytesMax && this.#loaded.length > kept) this.#advanceHand(spared);
   }
 
   #dropFilters(bytes: number, alsoUsed: boolean): void {
@@ -213,7 +213,7 @@ export class IndexPool {
   }
 
   /** Moves the clock by one table, which loses its flag or its index. */
-  #turn(spared: TableReader | undefined): void {
+  #advanceHand(spared: TableReader | undefined): void {
     if (this.#hand >= this.#loaded.length) this.#hand = 0;
     const candidate = this.#readerOf(this.#loaded[this.#hand] as Slot);
     if (candidate === undefined) return;

@@ -77,7 +77,7 @@ export class ClusterScan implements AsyncIterable<Row> {
   /** See `setPageRows`. */
   #askedRows: number | undefined = undefined;
   /** The wait for the next page, which concurrent reads share. */
-  #turning: Promise<void> | undefined = undefined;
+  #advancing: Promise<void> | undefined = undefined;
   #next: Promise<ScanResult> | undefined = undefined;
   #isClosed = false;
   #foreign: RemoteForeignRows | undefined = undefined;
@@ -131,7 +131,7 @@ export class ClusterScan implements AsyncIterable<Row> {
    */
   async page(countMax = PAGE_ROWS_MAX): Promise<Row[]> {
     if (!(countMax >= 0)) throw rangeError('Cannot scan: the size of a page must not be negative');
-    while (this.#at === this.#rows.length && !this.#isClosed) await this.#turnPage();
+    while (this.#at === this.#rows.length && !this.#isClosed) await this.#advancePage();
     const start = this.#at;
     this.#at = Math.min(this.#rows.length, start + Math.floor(countMax));
     this.#left -= this.#at - start;
@@ -166,7 +166,7 @@ export class ClusterScan implements AsyncIterable<Row> {
    * it. @internal
    */
   readAhead(): void {
-    this.#turnPage().catch(() => undefined);
+    this.#advancePage().catch(() => undefined);
   }
 
   /**
@@ -191,7 +191,7 @@ export class ClusterScan implements AsyncIterable<Row> {
           yield ownRow(this.#rows[this.#at++] as FoundRow);
         }
         if (this.#isClosed) return;
-        await this.#turnPage();
+        await this.#advancePage();
       }
     } finally {
       this.close();
@@ -210,11 +210,11 @@ export class ClusterScan implements AsyncIterable<Row> {
     this.close();
   }
 
-  #turnPage(): Promise<void> {
-    this.#turning ??= this.#receivePage().finally(() => {
-      this.#turning = undefined;
+  #advancePage(): Promise<void> {
+    this.#advancing ??= this.#receivePage().finally(() => {
+      this.#advancing = undefined;
     });
-    return this.#turning;
+    return this.#advancing;
   }
 
   /**

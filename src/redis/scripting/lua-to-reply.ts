@@ -21,7 +21,7 @@ const TOO_DEEP = new RedisError('ERR reached lua stack limit');
 /** Longer status and error lines are cut. */
 const LINE_BYTES_MAX = 1024 * 1024;
 /** The cost of converting one value, in the unit of `Machine.spend`. */
-const VALUE_TURNS = 20;
+const VALUE_FUEL = 20;
 
 /** Pops the value on top. `protocol`: what the script has chosen with `redis.setresp`. */
 export function popReply(lua: Lua, protocol: Protocol): Reply {
@@ -50,7 +50,7 @@ class Converter {
     const lua = this.#lua;
     const { top } = lua;
     // Tables that refer to each other many times give a reply far larger than the work of the script.
-    lua.spend(VALUE_TURNS);
+    lua.spend(VALUE_FUEL);
     const reply = this.#convert(depth);
     lua.setTop(top - 1);
     return reply;

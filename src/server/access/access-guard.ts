@@ -108,9 +108,9 @@ export class AccessGuard implements AccessControl {
       // PD would move its time up to `above`. A real version is behind PD's time, or will be after the next report of
       // its store.
       const unbounded = call.above === 0 ? request : { ...request, call: { ...call, above: 0 } };
-      const turn = this.#pacer.wait(call.count, isGone);
-      if (turn === undefined) return this.#service.handle(unbounded, isGone, caller);
-      return turn.then((mayProceed) =>
+      const admission = this.#pacer.wait(call.count, isGone);
+      if (admission === undefined) return this.#service.handle(unbounded, isGone, caller);
+      return admission.then((mayProceed) =>
         mayProceed ? this.#service.handle(unbounded, isGone, caller) : this.#respond(EXPIRED),
       );
     }

@@ -60,7 +60,7 @@ export class RowEditor {
   #last: Applied | undefined;
   #edits = 0;
   /** The end of the latest change. A second open for writing would find the workdir locked. */
-  #turn: Promise<unknown> = Promise.resolve();
+  #lastWork: Promise<unknown> = Promise.resolve();
 
   constructor(target: Target, clock: Clock, mayWrite: boolean) {
     this.#target = target;
@@ -110,7 +110,7 @@ export class RowEditor {
 
   /** @throws (rejects) NokvError NOKV_CHANGED if the row has changed, NOKV_DUPLICATE, NOKV_INVALID, NOKV_READ_ONLY */
   save(edit: Edit): Promise<LastEdit> {
-    return this.#inTurn(async (store) => {
+    return this.#serially(async (store) => {
       const table = await tableToEdit(store, edit.place);
       const id = idOf(table, edit);
       const key = table.storedKey(id);
@@ -179,7 +179,7 @@ export class RowEditor {
    * (rejects) as `save`
    */
   revert(number: number): Promise<LastEdit> {
-    return this.#inTurn(async (store) => {
+    return this.#serially(async (store) => {
       const { place, summary, before, after } = this.#revertible(number);
       const change = { id: decodeId(summary.id), revision: revisionOf(after), next: () => before };
       await apply(store, await tableToEdit(store, place), change);
@@ -188,13 +188,13 @@ export class RowEditor {
     });
   }
 
-  #inTurn<T>(work: (store: RowStore) => Promise<T>): Promise<T> {
-    const result = this.#turn.then(() => {
+  #serially<T>(work: (store: RowStore) => Promise<T>): Promise<T> {
+    const result = this.#lastWork.then(() => {
       const refusal = this.refusal();
       if (refusal !== undefined) throw errorOf(refusal);
       return this.#target.write(work);
     });
-    this.#turn = result.catch((error: unknown) => {
+    this.#lastWork = result.catch((error: unknown) => {
       // The failed change may have been written, so the remembered edit may no longer be the last one.
       if (error instanceof NokvError && error.outcome === 'unknown') this.#last = undefined;
     });
@@ -203,7 +203,7 @@ export class RowEditor {
 
   /** Resolves when the changes that have begun are complete. */
   async settled(): Promise<void> {
-    await this.#turn;
+    await this.#lastWork;
   }
 }
 

@@ -89,14 +89,14 @@ export class RegionTable {
     byId('regions', HTMLTableElement).append(head, this.#body);
     for (const input of [this.#find, this.#on, this.#bad]) {
       input.addEventListener('input', () => {
-        this.#turnTo(0);
+        this.#showPage(0);
       });
     }
     byId('previous', HTMLElement).addEventListener('click', () => {
-      this.#turnTo(this.#page - 1);
+      this.#showPage(this.#page - 1);
     });
     byId('next', HTMLElement).addEventListener('click', () => {
-      this.#turnTo(this.#page + 1);
+      this.#showPage(this.#page + 1);
     });
   }
 
@@ -107,7 +107,7 @@ export class RegionTable {
       // Numeric columns sort in descending order first, and the others in ascending order.
       this.#isDescending = this.#sorted === column ? !this.#isDescending : column.isNumber;
       this.#sorted = column;
-      this.#turnTo(0);
+      this.#showPage(0);
     });
     return element('th', column.isNumber ? 'number' : '', button);
   }
@@ -129,11 +129,11 @@ export class RegionTable {
     this.#find.value = text;
     this.#on.value = '0';
     this.#bad.checked = isBad;
-    this.#turnTo(0);
+    this.#showPage(0);
     this.#find.focus();
   }
 
-  #turnTo(page: number): void {
+  #showPage(page: number): void {
     this.#page = page;
     this.#draw();
   }

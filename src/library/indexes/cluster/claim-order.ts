@@ -20,20 +20,20 @@ export class ClaimOrder {
    * settled.
    */
   run(commit: (mayCommit: MayCommit) => Promise<void>): Promise<void> {
-    const turn = this.#declared;
+    const predecessor = this.#declared;
     let pass!: (after: Promise<void>) => void;
     this.#declared = new Promise((resolve) => (pass = resolve));
     let earlier: Promise<void>[] | undefined;
     const mayCommit: MayCommit = async (claims) => {
       if (earlier !== undefined) return true;
-      if (claims.length > 0) await turn;
+      if (claims.length > 0) await predecessor;
       earlier = claims.flatMap((claim) => this.#latest.get(claim) ?? []);
       for (const claim of claims) this.#latest.set(claim, done);
-      pass(turn);
+      pass(predecessor);
       return earlier.length === 0;
     };
     const done: Promise<void> = commit(mayCommit)
-      .finally(() => pass(turn))
+      .finally(() => pass(predecessor))
       .then(async () => {
         if (earlier === undefined || earlier.length === 0) return;
         await settledInTime(earlier);

@@ -198,7 +198,7 @@ export class Scope implements TransactionLayer {
     if (this.#log.length > this.#scheduled) {
       const [writes, rollbacks] = [this.#log.slice(this.#scheduled), this.#rollbacks];
       this.#scheduled = this.#log.length;
-      void this.inTurn(() => this.#apply(writes, rollbacks));
+      void this.serially(() => this.#apply(writes, rollbacks));
     }
     return andThen(this.#tail, () => this.#mustNotHaveFailed());
   }
@@ -247,7 +247,7 @@ export class Scope implements TransactionLayer {
   }
 
   /** Runs a step of several reads after the earlier steps, so that no write is applied in the middle of it. */
-  inTurn<T>(step: () => Awaitable<T>): Awaitable<T> {
+  serially<T>(step: () => Awaitable<T>): Awaitable<T> {
     const result = andThen(this.#tail, step);
     if (result instanceof Promise) this.#tail = result.catch(() => undefined);
     return result;
@@ -267,7 +267,7 @@ export class Scope implements TransactionLayer {
     const flushed = this.flush();
     // The step below awaits this promise, but only in a later turn.
     if (flushed instanceof Promise) flushed.catch(() => undefined);
-    return this.#uninterrupted(this.inTurn(() => andThen(flushed, () => read(own))));
+    return this.#uninterrupted(this.serially(() => andThen(flushed, () => read(own))));
   }
 
   /** Fails a read that `rollbackTo` has interrupted, because it may have seen parts of two states. */

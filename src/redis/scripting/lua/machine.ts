@@ -116,8 +116,8 @@ export class Machine {
   }
 
   /** Charges work of the host, measured in loop iterations, towards the next time check. */
-  spend(turns: number): void {
-    const left = (this.words[FUEL_ADDRESS >> 2] as number) - turns;
+  spend(fuel: number): void {
+    const left = (this.words[FUEL_ADDRESS >> 2] as number) - fuel;
     this.words[FUEL_ADDRESS >> 2] = left;
     if (left >= 0) return;
     this.#refuel();

@@ -17,7 +17,7 @@ import { attempt, insist, isExpected } from '../retry.js';
 import type { Scenario, SeedOptions, SimRun } from '../run.js';
 import { Violation, violationOf } from '../violation.js';
 import { drawSitePlan, runOnSite, type Site } from './redis/site.js';
-import { strikeInTurn } from './redis/strikes.js';
+import { strikeRepeatedly } from './redis/strikes.js';
 
 /** The faults split regions at `a2` and `z2`. A new client has to fetch the routes of the last keys. */
 const KEYS = ['a1', 'a3', 'z1', 'z3'];
@@ -74,7 +74,7 @@ async function script(site: Site): Promise<void> {
     lockRows(),
     timePuts(run, run.newMachine('impatient').start().env, storm),
   ]).catch((error: unknown) => run.cluster.fail(violationOf(error, 'typed-errors', 'a client')));
-  await strikeInTurn(site);
+  await strikeRepeatedly(site);
   storm.isOver = true;
   await working;
 }

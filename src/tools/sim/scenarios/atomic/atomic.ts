@@ -12,7 +12,7 @@ import { attempt, insist } from '../../retry.js';
 import type { Scenario, SeedOptions } from '../../run.js';
 import { violationOf } from '../../violation.js';
 import { drawSitePlan, runOnSite, type Site } from '../redis/site.js';
-import { muteLeader, stallEngines, strikeInTurn, STRIKES } from '../redis/strikes.js';
+import { muteLeader, stallEngines, strikeRepeatedly, STRIKES } from '../redis/strikes.js';
 import { burst, Counters } from './counters.js';
 import { runEmbedded } from './embedded.js';
 import { Offers } from './offers.js';
@@ -62,7 +62,7 @@ async function script(site: Site): Promise<void> {
   };
   const fail = (error: unknown): void => cluster.fail(violationOf(error, 'typed-errors', 'a client'));
   const workers = clients.flatMap((db) => Array.from({ length: WORKERS_PER_CLIENT }, () => work(db).catch(fail)));
-  await strikeInTurn(site, undefined, [...STRIKES, muteLeader, stallEngines]);
+  await strikeRepeatedly(site, undefined, [...STRIKES, muteLeader, stallEngines]);
   storm.isOver = true;
   await Promise.all(workers);
   for (const workload of [counters, offers]) await insist(env, () => workload.check(site.client));

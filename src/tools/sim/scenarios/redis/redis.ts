@@ -17,7 +17,7 @@ import { JobQueue } from './job-queue.js';
 import { largeReads } from './large-reads.js';
 import { LARGE_WRITE_KNOBS, LargeWriters } from './large-writers.js';
 import { drawSitePlan, runOnSite, type Site, type Workload } from './site.js';
-import { strikeInTurn } from './strikes.js';
+import { strikeRepeatedly } from './strikes.js';
 import { clocksGoBack, lockAcrossElection, TIME_DRILLS } from './time-drills.js';
 
 /** A seed has one fault for this much of its storm. */
@@ -65,7 +65,7 @@ async function script(site: Site): Promise<void> {
   for (const workload of workloads) {
     await workload.start((error) => cluster.fail(violationOf(error, 'typed-errors', 'a client')));
   }
-  await strikeInTurn(site, STRIKE_MS);
+  await strikeRepeatedly(site, STRIKE_MS);
   await Promise.all(workloads.map((workload) => workload.finish()));
   await largeReads(site);
   if (site.random.chance(1, 2)) await largeCollections(site);

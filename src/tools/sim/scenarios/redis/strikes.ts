@@ -158,7 +158,7 @@ export const STRIKES: readonly Strike[] = [
 ];
 
 /** Strikes one fault after another, one for every `strikeMs` of the plan's storm. */
-export async function strikeInTurn(site: Site, strikeMs = 3_000, strikes = STRIKES): Promise<void> {
+export async function strikeRepeatedly(site: Site, strikeMs = 3_000, strikes = STRIKES): Promise<void> {
   const { cluster, plan } = site.run;
   const first = site.random.below(strikes.length);
   for (let i = 0; i < Math.ceil(plan.stormMs / strikeMs); i++) {
