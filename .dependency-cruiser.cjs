@@ -78,7 +78,8 @@ const ENGINE_LAYERS = [
   'corruption', // findings, and reading past corrupt blocks
   'memtable',
   'manifest', // versions and version edits
-  'encryption', // encrypted files and key files
+  'encryption', // encrypted files and key files; this code is loaded only with a key
+  'unlock-workdir.ts',
   'shared', // the memory and messages that the writer thread shares with reader threads
   // The tree and its reads
   'tree', // the levels with their open tables, and cursors over them
@@ -117,7 +118,8 @@ const ENGINE_LAYERS = [
  * name, check whether the code that needs it belongs in the engine.
  */
 const ENGINE_EXPORTS = {
-  '.': 'batch db encoded-ranges entry jobs key key-range options parts receipt-keys requests shown-key stats',
+  '.': `batch db encoded-ranges entry jobs key key-range options parts receipt-keys requests shown-key
+      stats unlock-workdir`,
   async: 'async-read disk-reads read-gate',
   changes: 'place',
   compaction: 'gc-picker',
@@ -126,7 +128,7 @@ const ENGINE_EXPORTS = {
   core: 'backup-log-stats nothing-written',
   corruption: 'bad-sectors findings',
   digest: 'backup-digest content-digest family-totals row-digest',
-  encryption: 'single-files unlock-workdir',
+  encryption: 'single-files',
   estimate: 'range-estimate',
   external: 'built-table export-tables ingest plain-table table-writer',
   files: `cut-off-restore durable-directory file-names free-bytes key-file-names memory-file mode-file

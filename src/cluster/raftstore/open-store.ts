@@ -12,7 +12,6 @@ import { OWNER_ONLY } from '../../base/files/file-access.js';
 import { isStrayName } from '../../base/files/stray-names.js';
 import { runOffThread, type SyncSteps } from '../../base/files/sync-steps.js';
 import { runAll } from '../../base/run-all.js';
-import { withEncryptionOf } from '../../engine/encryption/unlock-workdir.js';
 import { makeDirectorySteps } from '../../engine/files/durable-directory.js';
 import {
   CLUSTER,
@@ -26,6 +25,7 @@ import {
 import { FAMILY_SYSTEM } from '../../engine/key.js';
 import type { OpenOptions } from '../../engine/options.js';
 import { type ClusterDb, openClusterDb } from '../../engine/region/cluster-db.js';
+import { withEncryptionOf } from '../../engine/unlock-workdir.js';
 import { DEFAULT_RAFT_LOG_OPTIONS, RaftLogStore, type RaftLogOptions } from '../../raft/log/raft-log-store.js';
 import type { Transport } from '../rpc/services.js';
 import { ClusterState } from './cluster/cluster-state.js';

@@ -19,7 +19,6 @@ import type { Core } from '../../engine/core/core.js';
 import { withBadSectors } from '../../engine/corruption/bad-sectors.js';
 import type { Finding } from '../../engine/corruption/findings.js';
 import { Db } from '../../engine/db.js';
-import { unlockCorruptWorkdir } from '../../engine/encryption/unlock-workdir.js';
 import { readMode, STANDALONE, wrongMode } from '../../engine/files/mode-file.js';
 import { limitOfWorkdir } from '../../engine/files/workdir-access.js';
 import { mustHoldFiles } from '../../engine/inspect/check-workdir.js';
@@ -32,6 +31,7 @@ import { asRedisRow, coversEmptyKey, REDIS_EMPTY_KEY } from '../../engine/read/e
 import type { StoredRow } from '../../engine/read/row.js';
 import { openFor } from '../../engine/recovery/recovery.js';
 import { rangeOf, type RowRange } from '../../engine/requests.js';
+import { unlockCorruptWorkdir } from '../../engine/unlock-workdir.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import type { MarkedIndexes } from '../indexes/tools/tools.js';
 import { userRangeOf } from './ingest/encoded-range.js';

@@ -13,9 +13,9 @@ import { setAsideDirectories, setAsideSteps } from '../../cluster/raftstore/life
 import { openStore } from '../../cluster/raftstore/open-store.js';
 import { silentTransport } from '../../cluster/rpc/net/silent-transport.js';
 import { isPdStore } from '../../cluster/rpc/pd-region.js';
-import { unlockCorruptWorkdir } from '../../engine/encryption/unlock-workdir.js';
 import { hasKeyFile } from '../../engine/files/key-file-names.js';
 import { CLUSTER, hasDatabase, readMode } from '../../engine/files/mode-file.js';
+import { unlockCorruptWorkdir } from '../../engine/unlock-workdir.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import type { ClusterAdmin } from '../../library/client/admin/cluster-admin.js';
 import { ClusterStatus } from '../../library/client/admin/cluster-status.js';

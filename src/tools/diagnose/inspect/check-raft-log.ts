@@ -8,7 +8,7 @@ import { CorruptionError, FormatError, IoError } from '../../../base/errors.js';
 import { RAFT_DIRECTORY } from '../../../base/record-log/raft-log-files.js';
 import { runSliced } from '../../../base/time/sliced-work.js';
 import type { Finding } from '../../../engine/corruption/findings.js';
-import { unlockWorkdir } from '../../../engine/encryption/unlock-workdir.js';
+import { unlockWorkdir } from '../../../engine/unlock-workdir.js';
 import { replayInSlices } from '../../../raft/log/log-replay.js';
 
 /** A running node may delete segments during the check, which is then repeated up to this many times. */

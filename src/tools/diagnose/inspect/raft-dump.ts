@@ -2,7 +2,7 @@
 
 import { RAFT_DIRECTORY } from '../../../base/record-log/raft-log-files.js';
 import { runSliced } from '../../../base/time/sliced-work.js';
-import { unlockWorkdir } from '../../../engine/encryption/unlock-workdir.js';
+import { unlockWorkdir } from '../../../engine/unlock-workdir.js';
 import { createNodeEnv } from '../../../env/node-env.js';
 import { type LogPart, PART_NAMES } from '../../../raft/log/log-record.js';
 import { replayInSlices } from '../../../raft/log/log-replay.js';

@@ -9,13 +9,13 @@
 import { runSliced } from '../../../base/time/sliced-work.js';
 import type { Finding } from '../../../engine/corruption/findings.js';
 import { FILE_MISSING } from '../../../engine/corruption/findings.js';
-import { unlockWorkdir } from '../../../engine/encryption/unlock-workdir.js';
 import { tableName } from '../../../engine/files/file-names.js';
 import { ReadOnlyFs } from '../../../engine/files/read-only-fs.js';
 import type { Inspection } from '../../../engine/inspect/open-inspection.js';
 import { inspectNamedTable, recordedTable, type ReportedTable } from '../../../engine/inspect/table-report.js';
 import type { VersionEdit } from '../../../engine/manifest/version-edit.js';
 import type { TableMeta } from '../../../engine/sst/table-meta.js';
+import { unlockWorkdir } from '../../../engine/unlock-workdir.js';
 import { inspect, inspectorEnv } from './workdir.js';
 
 const ONLY_MANIFEST = { tables: false, logs: false, valueLog: false, withoutCurrent: true };

@@ -5,10 +5,10 @@
 
 import { containsKey } from '../../../base/key-range.js';
 import { decodeRegionEntry } from '../../../cluster/raftstore/region/entry.js';
-import { unlockWorkdir } from '../../../engine/encryption/unlock-workdir.js';
 import { startJob } from '../../../engine/jobs.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM, locksOf } from '../../../engine/key.js';
 import { openClusterDb } from '../../../engine/region/cluster-db.js';
+import { unlockWorkdir } from '../../../engine/unlock-workdir.js';
 import { ENTRY_NORMAL } from '../../../raft/core/index.js';
 import { RaftLogStore } from '../../../raft/log/raft-log-store.js';
 import type { MemFs } from '../env/mem-fs.js';

@@ -4,11 +4,11 @@
  * code.
  */
 
-import { checkMayCreatePlain, keysOf } from '../../base/encryption-keys/keys.js';
-import type { Env } from '../../base/env.js';
-import { hasKeyFile } from '../files/key-file-names.js';
-import { withEncryption } from './encrypted-fs.js';
-import { createKeyFiles, readEncryption } from './key-files.js';
+import { checkMayCreatePlain, keysOf } from '../base/encryption-keys/keys.js';
+import type { Env } from '../base/env.js';
+import { withEncryption } from './encryption/encrypted-fs.js';
+import { createKeyFiles, readEncryption } from './encryption/key-files.js';
+import { hasKeyFile } from './files/key-file-names.js';
 
 const hasKeys = (env: Env): boolean => keysOf(env, 'encryptionKey').length > 0;
 
