@@ -321,16 +321,23 @@ export class RandomMessages {
 
   #followResult(): Result {
     const unordered = { from: this.#int(), to: this.#int() };
+    const runs = {
+      storeId: this.#int(),
+      createdMs: this.#int(),
+      runs: this.#list(() => ({ id: this.#int(), segment: this.#int(), bytes: this.#int() })),
+    };
     if (this.#random.chance(1, 2)) {
       const pages = this.#list(() => {
         const [next, cutAt] = [this.#maybe(() => this.#place()), this.#maybe(() => this.#bytes())];
         return { rows: this.#changes().rows, next, cutAt, unordered };
       });
-      return { kind: 'history', pages };
+      return { kind: 'history', pages, runs };
     }
     const primary = { family: this.#random.below(256), key: this.#bytes() };
     return {
       kind: 'survey',
+      runs,
+      applied: this.#list(() => ({ regionId: this.#int(), index: this.#int(), term: this.#int() })),
       restoreRevision: this.#int(),
       stores: this.#list(() => ({ storeId: this.#int(), address: '[::1]:20170' })),
       ...{ offsetMs: this.#int(), bans: this.#int(), isRestoring: this.#random.chance(1, 2) },

@@ -12,9 +12,10 @@ import { NokvError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
 import * as pd from '../../../src/cluster/pd/pd-rows.js';
 import { decodeRecordRow, encodeRecordRow } from '../../../src/cluster/raftstore/cluster/record-row.js';
-import { FRAME_HEADER_BYTES, VERSION_MAX, VERSION_MIN } from '../../../src/cluster/rpc/format.js';
+import { FRAME_HEADER_BYTES, VERSION_MAX } from '../../../src/cluster/rpc/format.js';
 import { labelOf } from '../../../src/cluster/rpc/messages/calls.js';
 import type { ClusterRecord } from '../../../src/cluster/rpc/messages/cluster-record.js';
+import { writePeerMessage } from '../../../src/cluster/rpc/messages/peer-codec.js';
 import { writeRequest } from '../../../src/cluster/rpc/messages/request-codec.js';
 import { writeResponse } from '../../../src/cluster/rpc/messages/response-codec.js';
 import { FrameWriter } from '../../../src/cluster/rpc/net/frame-writer.js';
@@ -22,6 +23,7 @@ import * as handshake from '../../../src/cluster/rpc/net/handshake.js';
 import { utf8 } from '../../support/utf8.js';
 import { RandomMessages } from './random-messages.js';
 import { samplesAt } from './sample-calls.js';
+import { CALLS, PEER_MESSAGES, RECORDS, RESULTS } from './trailer-samples.js';
 
 const lineOf = (name: string, bytes: Uint8Array | undefined): string =>
   `${name}: ${Buffer.from(bytes ?? []).toString('hex')}`;
@@ -96,14 +98,34 @@ function callLines(): string[] {
     });
 }
 
+function trailerLines(protocol: number): string[] {
+  const request = { leftMs: 1, regionId: 2, rangeVersion: 3, term: 4, requestId: undefined };
+  const response = { outcome: 'done', clockMs: 1, leaderStore: 2, term: 3, failure: undefined } as const;
+  const welcome = { version: protocol, clusterId: 'c-1', storeId: 2, clockMs: 0, needsProof: false };
+  const line = (name: string, write: (writer: FrameWriter) => void): string => {
+    const writer = new FrameWriter();
+    write(writer);
+    return lineOf(`protocol ${protocol}, ${name}`, writer.take()[0]?.subarray(FRAME_HEADER_BYTES));
+  };
+  return [
+    ...CALLS.map((call) => line(`call ${call.kind}`, (to) => writeRequest(to, 1, { ...request, call }, protocol))),
+    ...RESULTS.map((result) =>
+      line(`result ${result.kind}`, (to) => writeResponse(to, 1, { ...response, result }, protocol)),
+    ),
+    ...PEER_MESSAGES.map((message) => line(message.kind, (to) => writePeerMessage(to, message))),
+    ...RECORDS.map((record) =>
+      lineOf(`protocol ${protocol}, welcome`, handshake.welcomeFrame({ ...welcome, record }, new Prng(1))),
+    ),
+  ];
+}
+
 function handshakeLines(): string[] {
   const random = new Prng(1);
   const node = { clusterId: 'c-1', storeId: 2 };
   const welcome = { ...node, clockMs: -1.5, needsProof: true, record: RECORD };
   const frames = {
     hello: handshake.helloFrame({ ...node, wantedStoreId: 3, address: 'h:1' }, random),
-    'welcome of protocol 3': handshake.welcomeFrame({ ...welcome, version: 3 }, random),
-    'welcome of protocol 4': handshake.welcomeFrame({ ...welcome, version: 4 }, random),
+    welcome: handshake.welcomeFrame({ ...welcome, version: 8 }, random),
     proof: handshake.proofFrame(utf8('p'.repeat(32))),
     login: handshake.loginFrame({ user: 'ann', hasPassword: true }),
     challenge: handshake.challengeFrame(SALTING),
@@ -130,7 +152,7 @@ function rowLines(): string[] {
 
 it('messages and rows are encoded as they were recorded', async () => {
   const lines = [...callLines(), ...handshakeLines(), ...rowLines()];
-  for (let protocol = VERSION_MIN; protocol <= VERSION_MAX; protocol++) lines.push(digestOf(protocol));
+  for (let protocol = 8; protocol <= VERSION_MAX; protocol++) lines.push(...trailerLines(protocol), digestOf(protocol));
   await expect(`${lines.join('\n')}\n`).toMatchFileSnapshot('recorded-bytes.txt');
 });
 
