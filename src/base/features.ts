@@ -9,7 +9,14 @@
 
 export const VERSIONS = {
   /** The protocol among nodes and clients. Each connection agrees on a version in its handshake. */
-  wire: { oldest: 8, newest: 8, features: {} },
+  wire: {
+    oldest: 8,
+    newest: 9,
+    features: {
+      /** A message may end with tagged fields, which a receiver can skip (rpc/messages/trailer.ts). */
+      taggedFields: 9,
+    },
+  },
   /** The cluster version. `nokv cluster upgrade` raises it once every store and PD member supports the new one. */
   cluster: {
     oldest: 4,

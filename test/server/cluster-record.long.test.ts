@@ -5,28 +5,16 @@ import { PACKAGE_VERSION } from '../../src/base/version.js';
 import type { InitialRegion } from '../../src/cluster/raftstore/region/initial-regions.js';
 import { STORE_KEY } from '../../src/cluster/raftstore/region/store-rows.js';
 import type * as Records from '../../src/cluster/rpc/messages/cluster-record.js';
-import type * as Greeting from '../../src/cluster/rpc/net/handshake.js';
-import { FAMILY_DEFAULT, FAMILY_SYSTEM } from '../../src/engine/key.js';
+import { FAMILY_SYSTEM } from '../../src/engine/key.js';
 import type { ClusterAdmin } from '../../src/library/client/admin/cluster-admin.js';
 import type { ClusterClient } from '../../src/library/client/index.js';
-import { newCollectionId } from '../../src/redis/rows/element-keys.js';
-import { CHUNKED_PREFIX, encodeHead } from '../../src/redis/rows/head.js';
-import { ELEMENT_ROWS } from '../../src/redis/rows/row-keys.js';
 import type { ClusterNode, NodeOptions } from '../../src/server/store/node.js';
 import { PORT, SimulatedCluster, timesOf } from '../support/simulated-cluster.js';
 import { SimulatedWorld } from '../support/simulated-world.js';
 
-/** The head of a local collection beside a key, or without one of a far collection. */
-function headWithRows(type: 'hash' | 'set', beside?: Uint8Array): Uint8Array {
-  const id = newCollectionId(0, () => 0, beside);
-  return encodeHead(type, id, new Uint8Array(1), 1);
-}
-
 const past = vi.hoisted(() => ({
   /** First starts leave the record that a workdir of an earlier release implies. */
   createsLegacy: false,
-  /** Connections with these stores use protocol version 3. 0 stands for all clients. */
-  oldStores: new Set<number>(),
 }));
 
 vi.mock('../../src/cluster/rpc/messages/cluster-record.js', async (original) => {
@@ -36,20 +24,8 @@ vi.mock('../../src/cluster/rpc/messages/cluster-record.js', async (original) => 
   return { ...records, newClusterRecord };
 });
 
-vi.mock('../../src/cluster/rpc/net/handshake.js', async (original) => {
-  const greeting = await original<typeof Greeting>();
-  const readHello: typeof greeting.readHello = (fields) => {
-    const hello = greeting.readHello(fields);
-    const isOld =
-      past.oldStores.has(hello.storeId) || (hello.wantedStoreId !== 0 && past.oldStores.has(hello.wantedStoreId));
-    return isOld ? { ...hello, versionMax: 3 } : hello;
-  };
-  return { ...greeting, readHello };
-});
-
 beforeEach(() => {
   past.createsLegacy = false;
-  past.oldStores.clear();
 });
 
 const COMMON = { clusterId: 'nokv', times: timesOf(50) };
@@ -309,15 +285,12 @@ describe('the cluster version', () => {
   const storeRowFormat = ({ db }: ClusterNode) => db.reader.get(FAMILY_SYSTEM, STORE_KEY, 1)?.[0];
   const workdirFormat = ({ db }: ClusterNode) => db.db.parts.tree.formatVersion;
 
-  it('is raised only when all nodes are upgraded, and then keeps older ones out', async () => {
+  it('is raised only when all nodes answer', async () => {
     past.createsLegacy = true;
-    past.oldStores.add(3);
     const world = new SimulatedWorld(9);
     const cluster = await new Cluster(world, 1, 3, 1).start();
     await world.until(() => cluster.registered.length === 3);
     const raise = () => cluster.command((admin) => admin.raiseVersion());
-    await expect(raise()).rejects.toThrow(/store 3 at \S+ runs an older version$/);
-    past.oldStores.clear();
     cluster.cutPower(3);
     await expect(raise()).rejects.toThrow(/store 3 at \S+ cannot be asked/);
     await world.settled(cluster.startStore(3));
@@ -338,12 +311,6 @@ describe('the cluster version', () => {
     const settings = await cluster.command((admin) => admin.settings());
     expect(settings.record.isolation).toBe('snapshot');
     expect(settings.nodes.map((node) => node.nokvVersion)).toEqual(Array(4).fill(PACKAGE_VERSION));
-    past.oldStores.add(3);
-    await cluster.reboot(3);
-    await world.pass(3000);
-    const first = cluster.nodes.get(1)!;
-    expect([2, 3].map((id) => first.store.addressBook.isConnected(id))).toEqual([true, false]);
-    expect(first.server.connections.stores).toBe(1);
   });
 
   it('gives the nodes of a new cluster the newest workdir format', async () => {
@@ -353,18 +320,6 @@ describe('the cluster version', () => {
     const formats = () => [...cluster.nodes.values(), ...cluster.members.values()].map(workdirFormat);
     await cluster.until(() => formats().every((format) => format > 4), 1000);
     expect(formats()).toEqual([5, 5]);
-  });
-
-  it('names an upgrade as the fix when a node is too old for a call', async () => {
-    past.createsLegacy = true;
-    const world = new SimulatedWorld(12);
-    const cluster = await new Cluster(world, 1, 1, 0).start();
-    await cluster.agreed();
-    past.oldStores.add(0);
-    await expect(cluster.command((admin) => admin.realignTime())).rejects.toMatchObject({
-      message: expect.stringContaining('its version is too old') as string,
-      hint: expect.stringContaining('Upgrade that node') as string,
-    });
   });
 
   it('is not raised beyond this build, or by a request for another cluster', async () => {
@@ -381,52 +336,5 @@ describe('the cluster version', () => {
       await expect(asked).rejects.toMatchObject({ code: 'NOKV_REFUSED' });
     }
     expect(cluster.records).toEqual([record]);
-  });
-
-  it('once raised, keeps older gateways from changing collections, and serves older clients', async () => {
-    past.createsLegacy = true;
-    const world = new SimulatedWorld(11);
-    const cluster = await new Cluster(world, 1, 1, 0).start();
-    const current = await cluster.client();
-    past.oldStores.add(0);
-    const old = await cluster.client();
-    past.oldStores.clear();
-    const head = encodeHead('hash', undefined, new Uint8Array(0), 0);
-    await world.settled(old.put('h', head));
-    await cluster.command((admin) => admin.raiseVersion());
-
-    const refusal = { code: 'NOKV_REFUSED', message: expect.stringContaining('gateway') as string };
-    await expect(world.settled(old.put('h', head))).rejects.toMatchObject(refusal);
-    await expect(world.settled(old.put(ELEMENT_ROWS.start, 'x'))).rejects.toMatchObject(refusal);
-    past.oldStores.add(0);
-    const clears = [{ family: FAMILY_DEFAULT, ...ELEMENT_ROWS }];
-    const call = { kind: 'write', conditions: [], clears, operations: [] } as const;
-    const reaping = cluster.command((admin) => admin.call('write', cluster.address(1), call));
-    await expect(reaping).rejects.toMatchObject(refusal);
-    await world.settled(current.put('h', head));
-    await world.settled(old.put('plain', 'value').then(() => old.clear()));
-    expect(await world.settled(old.count())).toBe(0);
-  });
-
-  it.each([
-    ['a local collection', headWithRows('hash', Buffer.from('jobs'))],
-    ['a local collection with a non-ASCII key', headWithRows('set', Buffer.from('задачи:1'))],
-    ['a chunked string', encodeHead('string', undefined, CHUNKED_PREFIX, CHUNKED_PREFIX.length)],
-  ])('keeps an older gateway or export from reading %s', async (_, head) => {
-    const world = new SimulatedWorld(12);
-    const cluster = await new Cluster(world, 1, 1, 0).start();
-    const current = await cluster.client();
-    past.oldStores.add(0);
-    const old = await cluster.client();
-    past.oldStores.clear();
-    await world.settled(current.put('far', headWithRows('hash')));
-    await world.settled(current.put('new', head));
-
-    const refusal = { code: 'NOKV_REFUSED' };
-    await expect(world.settled(old.get('new'))).rejects.toMatchObject(refusal);
-    await expect(world.settled(old.scan().take(2))).rejects.toMatchObject(refusal);
-    expect(await world.settled(old.get('far'))).toBeDefined();
-    expect(await world.settled(old.count())).toBe(2);
-    expect(await world.settled(current.scan().take(2))).toHaveLength(2);
   });
 });

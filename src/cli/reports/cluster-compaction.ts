@@ -50,7 +50,7 @@ export function clusterSummaryOf(outcomes: readonly StoreOutcome[]): ClusterComp
 }
 
 export function storeLines(outcome: StoreOutcome): string[] {
-  const { storeId, state, result, error, elapsedMs } = outcome;
+  const { storeId, result, error, elapsedMs } = outcome;
   const texts = [];
   if (result !== undefined) {
     const freed = formatBytes(storeSummaryOf(outcome).freed_bytes ?? 0);
@@ -58,7 +58,6 @@ export function storeLines(outcome: StoreOutcome): string[] {
     const history = formatBytes(result.historyBytes);
     texts.push(`freed ${freed} (${sizes}), history ${history}, ${formatDuration(elapsedMs)}`);
   }
-  if (state === 'skipped') texts.push('skipped, because it runs an earlier release');
   if (error !== undefined) texts.push(`failed: ${error.message}`);
   return texts.map((text) => `store ${storeId}: ${text}`);
 }

@@ -35,7 +35,6 @@ export function snapshotOf(
     isDrained: drained.has(storeId),
     isUnfit: facts?.alarms?.some(({ kind }) => UNFIT_ALARMS.includes(kind)),
     hasGuessedSizes: facts?.hasGuessedSizes,
-    replacesLost: facts?.replacesLost,
     freeBytes: facts?.freeBytes === 0 ? undefined : facts?.freeBytes,
     totals: registry.shares.of(storeId).scheduled,
   }));

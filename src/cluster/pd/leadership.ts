@@ -166,20 +166,15 @@ export class Leadership {
   async #applyReport(status: ReportedStatus, arrivedMs: number): Promise<void> {
     const { clock } = this.#env;
     const peerIds: number[] = [];
-    const totals = { rows: 0, bytes: 0 };
     await forEachSlice(clock, status.regions, (regions) => {
-      for (const { peerId, traffic, bytes } of regions) {
-        peerIds.push(peerId);
-        totals.rows += traffic.reads + traffic.writes;
-        totals.bytes += bytes;
-      }
+      for (const { peerId } of regions) peerIds.push(peerId);
       this.registry.applyRegions(status, regions, arrivedMs);
       this.allocator.applyRegions(regions);
     });
     this.registry.applyStore(status, peerIds, arrivedMs);
     this.registry.ban(this.#region.record.bannedStores);
     this.allocator.applyStore(status);
-    this.#load.recordReport(status, totals);
+    this.#load.recordReport(status);
     // The event loop gets a turn after a large report, and between two reports of any size.
     if (status.regions.length > SLICE_LENGTH || !this.#reports.isEmpty) await clock.nextTurn();
     const nowMs = clock.monotonicMs();

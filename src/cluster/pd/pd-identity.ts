@@ -122,8 +122,7 @@ function checkReplicas(status: ReportedStatus, known: KnownRoutes): void {
 
 function namesKnownPeer({ regions }: ReportedStatus, known: KnownRoutes): boolean {
   if (regions.length === 0) return false;
-  // Every report of an older release is checked, because its stores have no identity. One of the first replicas nearly
-  // always decides.
+  // Every report is checked until the store has an identity. One of the first replicas nearly always decides.
   const hasKnownMember = ({ regionId, members }: RegionStatus): boolean =>
     known.routeOf(regionId)?.route.members.some(({ peerId }) => members.some((member) => member.peerId === peerId)) ===
     true;

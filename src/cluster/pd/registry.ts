@@ -54,8 +54,6 @@ export interface ReportedPeers {
 
 export interface StoreFacts
   extends Pick<NodeStatus, 'host' | 'freeBytes' | 'alarms' | 'hasGuessedSizes'>, ReportedPeers {
-  /** True if the store's leaders replace lost replicas by themselves (raftstore/repair/lost-replicas.ts). */
-  readonly replacesLost: boolean;
   /** The report before this one. */
   readonly previous: ReportedPeers | undefined;
 }
@@ -257,7 +255,5 @@ function factsOf(
   const isSame = last?.peerIds.size === ids.length && ids.every((id) => last.peerIds.has(id));
   const peerIds = isSame ? last.peerIds : new Set(ids);
   const previous = last && { peerIds: last.peerIds, reportedMs: last.reportedMs };
-  // Stores of protocol version 3 send no clock.
-  const replacesLost = status.clock !== undefined;
-  return { host, freeBytes, alarms, hasGuessedSizes, reportedMs, peerIds, previous, replacesLost };
+  return { host, freeBytes, alarms, hasGuessedSizes, reportedMs, peerIds, previous };
 }

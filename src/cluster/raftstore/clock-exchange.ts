@@ -6,7 +6,6 @@
 import type { Env } from '../../base/env.js';
 import { FAMILY_SYSTEM } from '../../engine/key.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
-import { VERSION_OF_CLOCKS } from '../rpc/format.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../rpc/messages/cluster-record.js';
 import type { ClockMessage } from '../rpc/messages/peer.js';
 import type { NodeClock } from '../rpc/messages/status.js';
@@ -95,9 +94,7 @@ export class ClockExchange {
         this.#sentMs.delete(storeId);
       } else if (nowMs - (this.#sentMs.get(storeId) ?? -SEND_MS) >= SEND_MS) {
         this.#sentMs.set(storeId, nowMs);
-        const isOlder = (transport.versionOf?.(storeId) ?? VERSION_OF_CLOCKS) < VERSION_OF_CLOCKS;
-        if (isOlder) this.#clocks.record(storeId, undefined);
-        else transport.send(storeId, { kind: 'clock', payload });
+        transport.send(storeId, { kind: 'clock', payload });
       }
     }
     // A failed write is repeated at the next tick; the store reports a failing disk elsewhere.

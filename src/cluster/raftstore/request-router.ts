@@ -13,9 +13,7 @@ import type { Call, Request, Result, RpcResponse } from '../rpc/messages/calls.j
 import { BLANK_RECORD, CLUSTER_VERSION_OF_PROTOCOL_4 } from '../rpc/messages/cluster-record.js';
 import { type BulkCall, isBulkCall, keysOfBulkCall } from '../rpc/messages/ingest.js';
 import { usesUpdates } from '../rpc/messages/kv.js';
-import type { Transport } from '../rpc/services.js';
 import type { AdminCommands } from './admin/admin-commands.js';
-import { olderMemberRefusal } from './admin/upgrade-guard.js';
 import type { ClockExchange } from './clock-exchange.js';
 import type { AddressBook } from './cluster/address-book.js';
 import { restoreRefusal } from './cluster/restore-gate.js';
@@ -52,7 +50,6 @@ import { withCommitTs } from './txn/commit.js';
 export interface RequestRouterHost {
   readonly clock: Clock;
   readonly db: ClusterDb;
-  readonly transport: Transport;
   readonly regions: Regions;
   readonly book: AddressBook;
   readonly runs: RunHistory;
@@ -92,7 +89,7 @@ const NO_USERS = refused('NOKV_INVALID', 'Cannot manage users: the cluster has n
 });
 
 function newHandlers(host: RequestRouterHost, router: RequestRouter): Handlers {
-  const { clock, transport, regions, admin, clockExchange } = host;
+  const { clock, regions, admin, clockExchange } = host;
 
   /** Wraps a handler that needs a running store and a peer. */
   const withPeer =
@@ -108,8 +105,7 @@ function newHandlers(host: RequestRouterHost, router: RequestRouter): Handlers {
   });
 
   const throughRaft = withPeer<Call>((call, _request, peer) => {
-    const refusal = futureTimestampRefusal(call, peer, clock.nowMs(), regions.timestamps);
-    return refusal ?? olderMemberRefusal(call, peer, transport) ?? ENQUEUE;
+    return futureTimestampRefusal(call, peer, clock.nowMs(), regions.timestamps) ?? ENQUEUE;
   });
 
   return {

@@ -422,7 +422,6 @@ export class StoreComponents {
       runs,
       clock: this.env.clock,
       db: this.db,
-      transport: this.transport,
       regions: this.regions,
       book: this.addressBook,
       bootstrap: this.bootstrap,

@@ -1,6 +1,6 @@
 /**
- * The constants of the wire protocol: versions, message kinds, size limits and timeouts. See
- * docs/internals/formats/rpc.md.
+ * The constants of the wire protocol: message kinds, size limits and timeouts. See docs/internals/formats/rpc.md. The
+ * protocol versions are in base/features.ts.
  */
 
 import { NokvError } from '../../base/errors.js';
@@ -8,51 +8,6 @@ import { KIB, MIB } from '../../base/limits.js';
 
 /** The first bytes of a hello message. */
 export const MAGIC = Uint8Array.from('NoKV-RPC', (letter) => letter.charCodeAt(0));
-/** The range of protocol versions that this build supports. */
-export const VERSION_MIN = 1;
-export const VERSION_MAX = 8;
-/** From this version on, a node serves change feeds. */
-export const VERSION_OF_CHANGES = 2;
-/** From this version on, a store estimates the size of ranges. */
-export const VERSION_OF_ESTIMATES = 3;
-/** From this version on, a store forwards requests for dashboard views to PD. */
-export const VERSION_OF_RELAYED_VIEWS = 3;
-/** From this version on every store can apply a write of the empty key. */
-export const VERSION_OF_EMPTY_KEY = 3;
-/** From this version on, connections carry the cluster record. */
-export const VERSION_OF_CLUSTER_RECORD = 4;
-/** From this version on nodes send their wall clocks, and a store can realign the cluster time. */
-export const VERSION_OF_CLOCKS = 4;
-/** From this version on, a status ends with the clocks and the alarms of the node. */
-export const VERSION_OF_STATUS_TRAILER = 4;
-/** From this version on, stores tell each other how fit they are to lead. */
-export const VERSION_OF_FITNESS = 4;
-/** From this version on, a status request can select the regions near some keys. */
-export const VERSION_OF_NEARBY_REGIONS = 4;
-/** From this version on, a store answers the calls of a backup follower. */
-export const VERSION_OF_FOLLOWERS = 4;
-/** From this version on, a store ingests tables. */
-export const VERSION_OF_INGEST = 4;
-/** Atomic operations, `keepExpiry`, and the versions of rows in reads and conditions. */
-export const VERSION_OF_UPDATES = 4;
-/** From this version on, a client can log in as a user. */
-export const VERSION_OF_USERS = 4;
-/** From this version on, a write can name its predecessors, and the leader keeps their order. */
-export const VERSION_OF_PREDECESSORS = 5;
-/** From this version on, the results for a backup follower end with the runs of the store. */
-export const VERSION_OF_RUNS = 6;
-/** From this version on, the status of a store with an encrypted workdir says so. */
-export const VERSION_OF_ENCRYPTION = 7;
-/** From this version on, the status of a store and PD's list of stores end with the progress of Raft snapshots. */
-export const VERSION_OF_SNAPSHOT_STATUS = 8;
-/** From this version on, a store compacts on request. */
-export const VERSION_OF_COMPACTION = 8;
-/**
- * From this version on, a store's report ends with its load, and a backup follower's survey with the lag of its log.
- */
-export const VERSION_OF_LOAD = 8;
-/** From this version on, a message with a cluster record ends with the record's encryption rule. */
-export const VERSION_OF_ENCRYPTION_RULE = 8;
 export const NONCE_BYTES = 16;
 export const PROOF_BYTES = 32;
 

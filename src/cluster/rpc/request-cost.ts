@@ -81,8 +81,7 @@ const isAtTurn = (call: WriteCall | PrewriteCall): boolean =>
 
 /**
  * A renewal or a release of a lock begins with a condition on the lease row, whose key ends in `ff 'l'`
- * (locks/lock-rows.ts). An acquisition does not. Recognizing the row needs no field in the request, so it also works
- * for the clients of earlier releases.
+ * (locks/lock-rows.ts). An acquisition does not. Recognizing the row needs no field in the request.
  */
 function isOnLease(condition: Condition | undefined): boolean {
   if (condition?.family !== FAMILY_LOCK) return false;

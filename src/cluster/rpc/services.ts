@@ -59,6 +59,4 @@ export interface Transport {
    * measurement.
    */
   roundTripMsTo?(toStore: number): number;
-  /** The protocol version of the most recent connection to this store. */
-  versionOf?(toStore: number): number | undefined;
 }

@@ -9,8 +9,7 @@
  * the region splits.
  *
  * A hold can lapse if its renewals do not arrive. That is safe: a region refuses every read below its safe point, and
- * the error satisfies `isHistoryGone`. Stores of releases before protocol version 4 honour a hold only in a cluster
- * with several regions.
+ * the error satisfies `isHistoryGone`.
  */
 
 import type { Env, Timer } from '../../base/env.js';
@@ -69,8 +68,7 @@ export async function holdHistory(env: HoldEnv, calls: ClusterCalls, options: Ho
   const near = calls.hasClusterVersion2 ? { keys: [], count: 0 } : undefined;
   const { status } = resultOf('status', await calls.run(NAME, { kind: 'status', near }, 0));
   const offsetMs = status.clock?.offsetMs ?? 0;
-  // A region checks only the wall times that it converts itself, and stores of earlier releases do not check them at
-  // all.
+  // A region checks only the wall times that it converts itself.
   if (asOf > 0) checkNotBeforeMigration(calls.restore, asOf + offsetMs);
   const at = given ?? snapshotAt(lastTimestampOf(asOf + offsetMs));
   if (calls.isSplit) await renewAtPd(calls, at);

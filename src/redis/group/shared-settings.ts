@@ -7,8 +7,8 @@
  *
  * A reset can lower maxmemory and so delete keys. A starting gateway therefore resets the stored values only if all
  * listed gateways have recorded a clean exit. Otherwise it keeps them and warns. Before a reset it holds a roll call,
- * by which a gateway that is not listed, such as one of an older release, can still object. A running gateway whose
- * values were reset all the same stores them again.
+ * by which a running gateway can still object if it is not listed, because its entry is not written yet or the write
+ * has failed. A running gateway whose values were reset all the same stores them again.
  */
 
 import type { Clock, Log } from '../../base/env.js';
@@ -42,8 +42,8 @@ const LEAVE_MS = 1000;
  * A gateway is listed from its start until its clean exit. Its entry never expires, because a silent gateway may only
  * be stalled. After a crash, the next gateway at the same place takes the entry over, and removes it at its own exit.
  *
- * Gateways of release 70023639 do not list themselves, and drop the list when they store a value. Their start sets
- * `isInDoubt`, and they reset the values unless a running gateway clears that flag within two seconds.
+ * A row that release 0.5.0 has stored lacks the list, or has `isInDoubt` without `isLeftOver`. Its list proves nothing,
+ * so such a row keeps its values.
  */
 export interface SettingsRow {
   /** Makes a setting that was changed and changed back differ from a gateway's copy. */

@@ -30,11 +30,6 @@ export const HEAD_BYTES_MAX = 8 * KIB;
 /** The first bytes of the body of a chunked string. No escaped string begins like this, because 0xff is not a type. */
 export const CHUNKED_PREFIX: Uint8Array = Buffer.concat([MARK, Uint8Array.of(0xff)]); // on disk, frozen
 
-/** True if the value begins with the mark of a head, whether or not this build knows its type. */
-export function hasHeadMark(value: Uint8Array): boolean {
-  return value.length >= HEAD_BYTES_MIN && MARK.every((byte, i) => value[i] === byte);
-}
-
 /** True if bytes[start, start + length) is a head. */
 export function isHead(bytes: Uint8Array, start = 0, length = bytes.length): boolean {
   if (length < HEAD_BYTES_MIN) return false;

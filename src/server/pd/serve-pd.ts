@@ -71,7 +71,7 @@ const HTTP_TIMESTAMP_MS = 3_000;
 
 const CHANGE_TIMEOUT_MS = 30_000;
 const ELECTION_TIMEOUT_MS = 10_000;
-/** The leader gets this long to replace a lost member by itself. A leader of protocol version 3 never does. */
+/** The leader gets this long to replace a lost member by itself, before the member asks for the change. */
 const REPLACEMENT_MS = 10_000;
 const POLL_MS = 100;
 

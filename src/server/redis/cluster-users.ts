@@ -193,9 +193,7 @@ class ClusterUsers implements UserStore {
     } catch (error) {
       if (hasCode(error, 'NOKV_DENIED')) this.#deniers.add(address);
       else if (lacksSecret(error)) this.#deniers.delete(address);
-      // A node that is too old for the call has no users. The cluster may get some after an upgrade.
-      if (!(error instanceof NokvError && 'protocol' in error.details)) throw error;
-      this.#adopt(NO_USERS);
+      throw error;
     }
     this.#deniers.delete(address);
     this.#answeredMs = this.#env.clock.monotonicMs();

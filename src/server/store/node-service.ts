@@ -14,7 +14,6 @@ import type { OpenedStore } from '../../cluster/raftstore/open-store.js';
 import type { Regions } from '../../cluster/raftstore/regions.js';
 import { found, type Reply } from '../../cluster/raftstore/responses.js';
 import type { Store } from '../../cluster/raftstore/store.js';
-import { VERSION_OF_CLUSTER_RECORD } from '../../cluster/rpc/format.js';
 import type { Request, RpcResponse } from '../../cluster/rpc/messages/calls.js';
 import {
   bannedError,
@@ -30,7 +29,6 @@ import type { IdentityMessage, PeerMessage } from '../../cluster/rpc/messages/pe
 import type { LocalViews } from '../../cluster/rpc/node-views.js';
 import { isPdStore } from '../../cluster/rpc/pd-region.js';
 import type { StoreService, Transport } from '../../cluster/rpc/services.js';
-import { isOlderThanCluster, olderReadRefusal, olderWriteRefusal } from './older-gateways.js';
 
 export class NodeService implements StoreService, RecordHolder {
   readonly #env: Env;
@@ -133,10 +131,7 @@ export class NodeService implements StoreService, RecordHolder {
   /** A store that has data but no identity may belong to another cluster, so it cannot replace a known address yet. */
   onStoreConnected(storeId: number, address: string, caller?: Remote): void {
     const isUnproven =
-      caller !== undefined &&
-      caller.protocol >= VERSION_OF_CLUSTER_RECORD &&
-      caller.record.identity === 0 &&
-      caller.record.revision !== BLANK_RECORD.revision;
+      caller !== undefined && caller.record.identity === 0 && caller.record.revision !== BLANK_RECORD.revision;
     if (isUnproven && this.#store.addressBook.addressOf(storeId) !== '') {
       this.#unprovenAddresses.set(storeId, address);
     } else {
@@ -160,24 +155,13 @@ export class NodeService implements StoreService, RecordHolder {
     if (address !== undefined) this.onStoreConnected(fromStore, address);
   }
 
-  handle(request: Request, isGone: () => boolean, caller?: Remote): Promise<RpcResponse> {
+  handle(request: Request, isGone: () => boolean): Promise<RpcResponse> {
     const { call } = request;
     const { clock } = this.#env;
     if (call.kind === 'record') return answerRecordCall(this.#cluster, clock, call);
     const json = call.kind === 'view' ? this.#localViews?.(call.name) : undefined;
     if (json !== undefined) return Promise.resolve(this.#ownResponse(found({ kind: 'view', json })));
-    const isOlder = caller !== undefined && isOlderThanCluster(caller, this.record.version);
-    return isOlder ? this.#handleOlder(request, isGone) : this.#store.handle(request, isGone);
-  }
-
-  async #handleOlder(request: Request, isGone: () => boolean): Promise<RpcResponse> {
-    let refusal = olderWriteRefusal(request.call);
-    if (refusal === undefined) {
-      const response = await this.#store.handle(request, isGone);
-      refusal = olderReadRefusal(response);
-      if (refusal === undefined) return response;
-    }
-    return this.#ownResponse(refusal);
+    return this.#store.handle(request, isGone);
   }
 
   /** Completes a reply that the node gives without asking a region. */

@@ -21,11 +21,11 @@ import { isOwnName } from '../../backup/target/own-names.js';
 import { claimTarget, locationOf, type TargetClaim } from '../../backup/target/target.js';
 import { detach } from '../../base/bytes/bytes.js';
 import type { Env } from '../../base/env.js';
-import { hasCode, NokvError } from '../../base/errors.js';
+import { NokvError } from '../../base/errors.js';
 import type { ObjectStore } from '../../base/object-store.js';
 import { unlessAborted } from '../../base/time/aborted.js';
 import { RateLimiter } from '../../base/time/rate-limiter.js';
-import { type Nonce, noncePut } from '../../cluster/raftstore/log-backup/log-marker.js';
+import { noncePut } from '../../cluster/raftstore/log-backup/log-marker.js';
 import {
   CLUSTER_VERSION_OF_PROTOCOL_4,
   type ClusterRecord,
@@ -213,7 +213,7 @@ async function takeBackup(run: Run): Promise<ClusterBackupRecord> {
 async function writeNonce(
   { env, cluster, store, options }: Run,
   witness: SnapshotWitness,
-): Promise<{ readonly nonce?: string }> {
+): Promise<{ readonly nonce: string }> {
   const { signal } = options;
   const nonce = newIdentity(env.random);
   if (!(await hasLog(store, signal))) return { nonce };
@@ -224,30 +224,17 @@ async function writeNonce(
       patienceMs: Math.min(options.patienceMs ?? Infinity, TIMEOUT_MS),
     };
     const marks = await patiently(env, cluster.calls, patience, () => witness.marks());
-    const writing = putNonce(cluster, { nonce, marks });
+    const call = { kind: 'write', conditions: [], operations: [noncePut({ nonce, marks })] } as const;
+    const writing = cluster.calls.run('back up', call, 0);
     await (signal === undefined ? writing : unlessAborted(writing, signal));
   } catch (error) {
     signal?.throwIfAborted();
     if (!(error instanceof NokvError) || isHistoryGone(error)) throw error;
-    // Stores of 0.5.0 refuse the row to a user who may only read. The log of such a user needs a base too, which stays
-    // unproven.
-    if (hasCode(error, 'NOKV_DENIED')) return {};
     env.log.write('warn', 'the change log may not start from this backup', {
       reason: error.message,
     });
   }
   return { nonce };
-}
-
-/** Stores of 0.6.0 refuse the marks to a user who may only read, so the nonce is then written without them. */
-async function putNonce(cluster: ReachedCluster, nonce: Nonce): Promise<void> {
-  const call = { kind: 'write', conditions: [], operations: [noncePut(nonce)] } as const;
-  try {
-    await cluster.calls.run('back up', call, 0);
-  } catch (error) {
-    if (!hasCode(error, 'NOKV_DENIED') || nonce.marks === '') throw error;
-    await putNonce(cluster, { ...nonce, marks: '' });
-  }
 }
 
 /** Returns a sink that stores each table in the folder, and appends it to `tables`. */

@@ -4,7 +4,7 @@
  * Every later answer must list that run, with at least that position. Restarts and power losses keep this true, and a
  * copy of the workdir does not. Pure.
  *
- * Stores of releases up to 0.6.0 report no runs, and their marks stay as they are. See docs/internals/backups.md.
+ * See docs/internals/backups.md.
  */
 
 import { GONE_BACK } from '../../backup/log/change-source.js';
@@ -53,12 +53,12 @@ export class StoreWitness {
    * Sends a request, and examines the runs in its result. Results may arrive out of order, so only the marks known
    * before it count.
    */
-  async observe<T extends { readonly runs?: StoreRuns }>(send: () => Promise<T>): Promise<T> {
+  async observe<T extends { readonly runs: StoreRuns }>(send: () => Promise<T>): Promise<T> {
     const known = this.#marks;
     const result = await send();
     const report = result.runs;
-    const run = report?.runs.at(-1);
-    if (report === undefined || run === undefined || isPdStore(report.storeId)) return result;
+    const run = report.runs.at(-1);
+    if (run === undefined || isPdStore(report.storeId)) return result;
     if (!continues(report, known)) {
       this.#loss ??= wentBack(report.storeId);
     } else if (continues(report, this.#marks)) {

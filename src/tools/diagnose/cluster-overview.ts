@@ -15,7 +15,7 @@ import { percentileMs } from '../../env/metrics/stats-fields.js';
 import { ClusterAdmin } from '../../library/client/admin/cluster-admin.js';
 import type { OverviewHost } from '../../server/pd/serve-pd.js';
 import { ClusterSurveyor } from './cluster-surveyor.js';
-import { backupsIn, fetchSummary, isOfOlderRelease } from './node-summaries.js';
+import { backupsIn, fetchSummary } from './node-summaries.js';
 import type { ClusterSurvey } from './survey.js';
 
 const NODES_FRESH_MS = 4_000;
@@ -92,7 +92,7 @@ class NodeSampler {
     this.#samples.push({ ms, summaries });
     const rows = answers.map(({ node, view, error }): NodeRow => {
       if (error === undefined) return rowOf(node, view, base?.summaries.get(node.storeId));
-      return { ...placeOf(node), problem: isOfOlderRelease(error) ? 'older release' : 'no answer' };
+      return { ...placeOf(node), problem: 'no answer' };
     });
     const views = answers.flatMap(({ view }) => view ?? []);
     const { nowMs, lastFullMs = 0, logLagMs } = backupsIn(views, clock.nowMs());

@@ -83,7 +83,7 @@ export function clusterSurvey(
       regionId,
       reason,
     })).sort((a, b) => a.regionId - b.regionId),
-    unchecked: examination === undefined ? [] : uncheckedOf(nodes, examination, controlPlaneMembers),
+    unchecked: examination === undefined ? [] : uncheckedOf(examination, controlPlaneMembers),
     controlPlane: answer === undefined ? 'none' : controlPlane,
     controlPlaneError: answer instanceof Error ? oneStatement(answer.message) : '',
     controlPlaneMembers,
@@ -106,18 +106,12 @@ export function clusterSurvey(
   };
 }
 
-function uncheckedOf(
-  nodes: readonly NodeStatus[],
-  { notWritten, members }: Examination,
-  listed: readonly ControlPlaneMember[],
-): string[] {
-  const older = nodes.filter(({ alarms }) => alarms === undefined).map(({ storeId }) => nodeNameOf(storeId));
+function uncheckedOf({ notWritten, members }: Examination, listed: readonly ControlPlaneMember[]): string[] {
   const unreached = listed.filter(({ id, isUp }) => isUp && members.every(({ storeId }) => storeId !== pdStoreId(id)));
   return [
     ...(notWritten.length === 0
       ? []
       : [`writes to ${notWritten.length} of the regions, whose leaders have no contact with PD`]),
-    ...(older.length === 0 ? [] : [`the alarms of nodes that run an older release: ${older.join(', ')}`]),
     ...unreached.map(
       ({ id, address }) => `the alarms of PD member ${id}, which cannot be reached from here at ${address}`,
     ),

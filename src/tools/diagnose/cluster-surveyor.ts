@@ -209,7 +209,7 @@ async function withReportedStores(admin: ClusterAdmin, found: Statuses, answer: 
   return statuses;
 }
 
-/** Returns the records of the stores that answer. A store of an older release has no record. */
+/** Returns the records of the stores that answer. */
 async function recordsOf(admin: ClusterAdmin, statuses: Statuses): Promise<ClusterRecord[]> {
   const answers = answeredNodes(statuses).map(({ address }) =>
     admin.call('record', address, { kind: 'record', merge: undefined }).catch(() => undefined),

@@ -1,16 +1,13 @@
 /** Fetches the summaries that stores and PD members answer themselves (rpc/node-views.ts). */
 
 import type { Clock } from '../../base/env.js';
-import { NokvError, type NokvErrorCode } from '../../base/errors.js';
+import { NokvError } from '../../base/errors.js';
 import { nodeNameOf } from '../../cluster/rpc/messages/alarm-text.js';
 import type { StoreAddress } from '../../cluster/rpc/messages/status.js';
 import { NODE_VIEW, type NodeSummary } from '../../cluster/rpc/node-views.js';
 import { pdStoreId } from '../../cluster/rpc/pd-region.js';
 import type { ClusterAdmin } from '../../library/client/admin/cluster-admin.js';
 import type { BackupSurvey, ClusterSurvey } from './survey.js';
-
-/** A node of an older release passes the request on to PD, which fails with one of these codes. */
-const OF_OLDER_RELEASE: readonly NokvErrorCode[] = ['NOKV_NOT_FOUND', 'NOKV_INVALID', 'NOKV_NOT_LEADER'];
 
 /** The summary, or the reason why the node has not returned it. */
 type SummaryAnswer =
@@ -26,8 +23,6 @@ export async function fetchSummary(admin: ClusterAdmin, address: string): Promis
     return { error };
   }
 }
-
-export const isOfOlderRelease = ({ code }: NokvError): boolean => OF_OLDER_RELEASE.includes(code);
 
 /** Returns the stores and PD members of a survey, with whether each of them runs. */
 export function nodesOf(survey: ClusterSurvey): (StoreAddress & { readonly isUp: boolean })[] {
@@ -78,10 +73,7 @@ export function backupsIn(summaries: readonly NodeSummary[], nowMs: number): Bac
   };
 }
 
-/**
- * Returns the address of the cluster page of the first PD member that serves one. A member of an older release does not
- * report it.
- */
+/** Returns the address of the cluster page of the first PD member that serves one. */
 export async function clusterPageOf(
   admin: ClusterAdmin,
   { controlPlaneMembers: members }: ClusterSurvey,

@@ -2,7 +2,7 @@
  * Decides which members of PD can vote, from their own statuses. Pure.
  *
  * The view of PD's leader is not enough. It lists a member that has restarted with an empty disk as a voter until it
- * notices the loss, and leaders of releases up to 0.9.0 report no votes at all.
+ * notices the loss.
  */
 
 import type { ControlPlaneMember } from '../../cluster/rpc/messages/pd.js';
@@ -41,7 +41,7 @@ export function withVotes(
  * middle of its growth or of a replacement, and then stops if either of them does.
  */
 export function missingVotes(members: readonly ControlPlaneMember[]): string[] {
-  const waiting = members.filter((member) => member.isUp && member.canVote === false);
+  const waiting = members.filter((member) => member.isUp && !member.canVote);
   return [
     ...waiting.map(({ id, address }) => `member ${id} at ${address} cannot vote yet`),
     ...(members.length === 2 ? ['PD has two members, and needs both'] : []),

@@ -1,9 +1,9 @@
 /** Builds the progress of Raft snapshots for `nokv regions` and `nokv pd operators`. Pure. */
 
-import { leftMsOf, snapshotText, unreportedText } from '../../cluster/rpc/messages/snapshot-text.js';
+import { leftMsOf, snapshotText } from '../../cluster/rpc/messages/snapshot-text.js';
 import type { SnapshotStatus } from '../../cluster/rpc/messages/status.js';
 import { byProgress } from '../../cluster/rpc/snapshot-watch.js';
-import { observedRegions, snapshotsOf, type Statuses } from '../../library/client/admin/cluster-status.js';
+import { snapshotsOf, type Statuses } from '../../library/client/admin/cluster-status.js';
 
 /** A copy of a region, as a row of a table. */
 export interface ReportedCopy {
@@ -18,19 +18,8 @@ export function copyOf(snapshot: SnapshotStatus): ReportedCopy {
   return { regionId, fromStore, toStore, text: snapshotText(snapshot) };
 }
 
-/** Lists the reported snapshots, and then the empty learners of leaders that are too old to report any. */
 export function reportCopies(statuses: Statuses): readonly ReportedCopy[] {
-  const unreported = observedRegions(statuses).flatMap(({ regionId, best }) => {
-    if (statuses.get(best.node)?.snapshots !== undefined) return [];
-    const { members, progress, bytes } = best.status;
-    const isEmpty = (id: number): boolean => progress.some((one) => one.storeId === id && one.match === 0);
-    return members
-      .filter(({ role, storeId }) => role === 'learner' && isEmpty(storeId))
-      .map(({ storeId: toStore }) => {
-        return { regionId, fromStore: best.storeId, toStore, text: unreportedText(bytes) };
-      });
-  });
-  return [...snapshotsOf(statuses).sort(byProgress).map(copyOf), ...unreported];
+  return snapshotsOf(statuses).sort(byProgress).map(copyOf);
 }
 
 export function snapshotJson(snapshot: SnapshotStatus): object {

@@ -151,7 +151,7 @@ export interface StalledRepair {
   readonly reason: string;
 }
 
-/** Only differences of more than a few seconds count. Stores of older releases do not report their clocks. */
+/** Only differences of more than a few seconds count. */
 export interface ClockSurvey {
   /** How far the cluster time is ahead of the clocks of the stores; 0: it is not. */
   readonly leadMs: number;

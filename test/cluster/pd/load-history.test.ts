@@ -8,7 +8,6 @@ import type { Member, NodeStatus } from '../../../src/cluster/rpc/messages/statu
 import { SimulatedCluster } from '../../support/simulated-cluster.js';
 import { regionOf, statusOf } from './reports.js';
 
-const TOTALS = { rows: 7, bytes: 900 };
 /** The bucket from 1.024 to 2.048 ms. */
 const BUCKET = 7;
 const inBucket = (count: number, bucket = BUCKET): number[] => [...Array<number>(bucket).fill(0), count];
@@ -25,7 +24,7 @@ class Recorder {
   }
 
   report(more: Partial<NodeStatus> = {}, storeId = 1): void {
-    this.history.recordReport({ ...statusOf(storeId, []), ...more }, TOTALS);
+    this.history.recordReport({ ...statusOf(storeId, []), ...more });
   }
 
   /** Lets store 1 start, and then report `rate` reads in each of `seconds` seconds. */
@@ -73,19 +72,6 @@ describe('the history of the load', () => {
       recorder.ms += SLOT_MS;
     }
     expect((await recorder.view()).stores[0]?.readMs).toEqual([null, 2087, 0.016]);
-  });
-
-  it('shows the rows and the estimated size for a store of an older release', async () => {
-    const recorder = new Recorder();
-    recorder.report();
-    recorder.ms += SLOT_MS;
-    recorder.run(10, 5);
-    expect((await recorder.view()).stores[0]).toMatchObject({
-      olderSlots: [0],
-      requests: [7, 5],
-      readMs: [null, 2.038],
-      diskBytes: [900, 5000],
-    });
   });
 
   it('expects reports only while a store belongs to the cluster', async () => {

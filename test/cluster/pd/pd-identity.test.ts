@@ -24,7 +24,7 @@ it('a PD with routes takes its identity only from a store that has one of their 
   pd.close();
 });
 
-it('checks a store of an older release without walking through all routes', async () => {
+it('checks a store without an identity without walking through all routes', async () => {
   const pd = new PdIdentity(createSimEnv(1), { record: BLANK_RECORD } as never, {} as never);
   const members = [{ peerId: 7, storeId: 1 }];
   const routes = vi.fn(() => []);
@@ -34,7 +34,7 @@ it('checks a store of an older release without walking through all routes', asyn
       return routes();
     },
   };
-  const store = { storeId: 1, protocol: 3, record: BLANK_RECORD };
+  const store = { storeId: 1, protocol: 8, record: BLANK_RECORD };
   await pd.admit(1, store, { storeId: 1, regions: [{ regionId: 1, members }] } as never, known as never);
   expect(routes).not.toHaveBeenCalled();
   pd.close();

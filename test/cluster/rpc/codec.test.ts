@@ -12,7 +12,6 @@ import { readResponse, writeResponse } from '../../../src/cluster/rpc/messages/r
 import { FrameReader } from '../../../src/cluster/rpc/net/frame-reader.js';
 import { FrameWriter } from '../../../src/cluster/rpc/net/frame-writer.js';
 import { repetitions, seeds } from '../../support/depth.js';
-import { snapshotStatus, statusOf } from '../pd/reports.js';
 import { RandomMessages } from './random-messages.js';
 
 /** Decodes all messages in its input, as a connection does. */
@@ -116,77 +115,6 @@ describe('the message codec', () => {
       }
       expect(plain(receiver.messages), `seed ${seed}`).toEqual(plain(expected));
     }
-  });
-
-  it.each([
-    [6, undefined],
-    [7, true],
-  ])('says in protocol version %i that a node is encrypted: %s', (protocol, isEncrypted) => {
-    const status = { ...statusOf(1, []), isEncrypted: true };
-    const [writer, receiver] = [new FrameWriter(), new Receiver()];
-    const answer = new RandomMessages(1).answer();
-    const result = { kind: 'status', status } as const;
-    writeResponse(writer, 1, { ...answer, outcome: 'done', result }, protocol);
-    receiver.add(Buffer.concat(writer.take()));
-    expect(receiver.messages).toEqual([
-      expect.objectContaining({
-        answer: expect.objectContaining({
-          result: { kind: 'status', status: { ...status, isEncrypted } },
-        }),
-      }),
-    ]);
-  });
-
-  it.each([7, 8])('carries snapshots only from protocol version 8 on: %i', (protocol) => {
-    const snapshots = [snapshotStatus({ phase: 'failed', sentBytes: 2 ** 40, problem: 'naïve' })];
-    const resultsWith = (more: object) =>
-      [
-        { kind: 'status', status: { ...statusOf(1, []), ...more } },
-        { kind: 'status', status: { ...statusOf(1, []), isEncrypted: true, ...more } },
-        { kind: 'stores', stores: [], operators: [], ...more },
-      ] as const;
-    const [writer, receiver] = [new FrameWriter(), new Receiver()];
-    const answer = new RandomMessages(1).answer();
-    for (const result of resultsWith({ snapshots })) {
-      writeResponse(writer, 1, { ...answer, outcome: 'done', result }, protocol);
-    }
-    receiver.add(Buffer.concat(writer.take()));
-    for (const [i, result] of resultsWith(protocol === 8 ? { snapshots } : {}).entries()) {
-      expect(receiver.messages[i]).toHaveProperty('answer.result', result);
-    }
-  });
-
-  it.each([7, 8])('carries the load and the lag of a log only from version 8 on: %i', (protocol) => {
-    const load = { uptimeMs: 9, diskBytes: 2 ** 40, reads: [0, 5], writes: [] };
-    const callsWith = (status: object, survey: object) =>
-      [
-        { kind: 'report', status: { ...statusOf(1, []), ...status }, oldest: 0 },
-        { kind: 'survey', timestamp: 3, ...survey },
-      ] as const;
-    const calls = callsWith({ snapshots: [], load }, { logLagMs: 0 });
-    const [writer, receiver] = [new FrameWriter(), new Receiver()];
-    const request = new RandomMessages(1).request();
-    for (const call of calls) writeRequest(writer, 1, { ...request, call }, protocol);
-    receiver.add(Buffer.concat(writer.take()));
-    for (const [i, call] of (protocol === 8 ? calls : callsWith({}, {})).entries()) {
-      expect(receiver.messages[i]).toHaveProperty('request.call', call);
-    }
-  });
-
-  it('leaves the clocks and alarms of a node out for protocol version 3', () => {
-    const older = statusOf(1, []);
-    const alarms = [{ kind: 'disk-full', regionId: 0, detail: 'ENOSPC', ageMs: 4 }];
-    const status = { ...older, clock: { wallMs: 1, offsetMs: 2, timeMs: 3 }, alarms };
-    const messages = new RandomMessages(1);
-    const [request, answer] = [messages.request(), messages.answer()];
-    const writer = new FrameWriter();
-    writeRequest(writer, 1, { ...request, call: { kind: 'report', status, oldest: 0 } }, 3);
-    writeResponse(writer, 1, { ...answer, outcome: 'done', result: { kind: 'status', status } }, 3);
-    const receiver = new Receiver();
-    receiver.add(Buffer.concat(writer.take()));
-    const [sent, answered] = receiver.messages;
-    expect(sent).toHaveProperty('request.call.status', older);
-    expect(answered).toHaveProperty('answer.result.status', older);
   });
 
   it('refuses every changed byte, and waits for the rest of a truncated frame', () => {
@@ -305,38 +233,3 @@ function attempt(read: () => number): number | 'refused' {
     throw error;
   }
 }
-
-it('sends the runs of a store only to a caller that can read them', () => {
-  const runs = { storeId: 1, createdMs: 2, runs: [{ id: 2 ** 51, segment: 3, bytes: 4 }] };
-  const state = { offsetMs: 0, bans: 0, restoreRevision: 0, isRestoring: false };
-  const survey = {
-    kind: 'survey',
-    ...state,
-    stores: [],
-    terms: [],
-    resolved: [],
-    locks: [],
-  } as const;
-  const cases = [
-    [{ kind: 'history', pages: [] }, { runs }],
-    [survey, { runs, applied: [{ regionId: 5, index: 6, term: 7 }] }],
-  ] as const;
-  for (const [plain, trailer] of cases) {
-    const [writer, receiver] = [new FrameWriter(), new Receiver()];
-    const result = { ...plain, ...trailer };
-    const response = {
-      outcome: 'done',
-      clockMs: 0,
-      leaderStore: 0,
-      term: 0,
-      result,
-      failure: undefined,
-    } as const;
-    for (const protocol of [5, 6]) writeResponse(writer, protocol, response, protocol);
-    for (const piece of writer.take()) receiver.add(piece);
-    expect(receiver.messages).toEqual([
-      { id: 5, answer: { ...response, result: plain } },
-      { id: 6, answer: response },
-    ]);
-  }
-});

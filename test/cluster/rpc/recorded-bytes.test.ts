@@ -1,7 +1,7 @@
 /**
  * Compares what the encoders write with recorded-bytes.txt. Nodes of other releases read these bytes, so a recorded
- * line must never change with the source. A change of the samples or of RandomMessages needs a commit of its own, which
- * records the file again with `-u`.
+ * line must never change with the source, apart from the range of versions in the hello. A change of the samples or
+ * of RandomMessages needs a commit of its own, which records the file again with `-u`.
  */
 
 import { createHash } from 'node:crypto';
@@ -9,10 +9,11 @@ import { expect, it } from 'vitest';
 import { decodeCatalog, encodeCatalog } from '../../../src/base/auth/catalog-codec.js';
 import { ITERATIONS_MIN } from '../../../src/base/auth/scram.js';
 import { NokvError } from '../../../src/base/errors.js';
+import { VERSIONS } from '../../../src/base/features.js';
 import { Prng } from '../../../src/base/prng.js';
 import * as pd from '../../../src/cluster/pd/pd-rows.js';
 import { decodeRecordRow, encodeRecordRow } from '../../../src/cluster/raftstore/cluster/record-row.js';
-import { FRAME_HEADER_BYTES, VERSION_MAX } from '../../../src/cluster/rpc/format.js';
+import { FRAME_HEADER_BYTES } from '../../../src/cluster/rpc/format.js';
 import { labelOf } from '../../../src/cluster/rpc/messages/calls.js';
 import type { ClusterRecord } from '../../../src/cluster/rpc/messages/cluster-record.js';
 import { writePeerMessage } from '../../../src/cluster/rpc/messages/peer-codec.js';
@@ -112,7 +113,7 @@ function trailerLines(protocol: number): string[] {
     ...RESULTS.map((result) =>
       line(`result ${result.kind}`, (to) => writeResponse(to, 1, { ...response, result }, protocol)),
     ),
-    ...PEER_MESSAGES.map((message) => line(message.kind, (to) => writePeerMessage(to, message))),
+    ...PEER_MESSAGES.map((message) => line(message.kind, (to) => writePeerMessage(to, message, protocol))),
     ...RECORDS.map((record) =>
       lineOf(`protocol ${protocol}, welcome`, handshake.welcomeFrame({ ...welcome, record }, new Prng(1))),
     ),
@@ -152,7 +153,8 @@ function rowLines(): string[] {
 
 it('messages and rows are encoded as they were recorded', async () => {
   const lines = [...callLines(), ...handshakeLines(), ...rowLines()];
-  for (let protocol = 8; protocol <= VERSION_MAX; protocol++) lines.push(...trailerLines(protocol), digestOf(protocol));
+  for (let protocol: number = VERSIONS.wire.oldest; protocol <= VERSIONS.wire.newest; protocol++)
+    lines.push(...trailerLines(protocol), digestOf(protocol));
   await expect(`${lines.join('\n')}\n`).toMatchFileSnapshot('recorded-bytes.txt');
 });
 

@@ -67,15 +67,11 @@ it.for([
   expect(status).not.toBe(0);
 });
 
-it('notes a skipped store, and fails only for a failed one', () => {
-  const skipped: StoreOutcome = { storeId: 1, address, state: 'skipped', elapsedMs: 1 };
+it('reports a failed store, and then fails', () => {
   const error = new NokvError('NOKV_TIMEOUT', 'It is silent');
-  const failed: StoreOutcome = { ...skipped, storeId: 2, state: 'failed', error };
-  expect([skipped, failed].flatMap(storeLines)).toEqual([
-    'store 1: skipped, because it runs an earlier release',
-    'store 2: failed: It is silent',
-  ]);
-  expect(clusterSummaryOf([skipped]).stores).toMatchObject([{ freed_bytes: null }]);
-  expect(failureOfStores([skipped])).toBeUndefined();
-  expect(failureOfStores([skipped, failed])).toMatchObject({ code: 'NOKV_TIMEOUT' });
+  const failed: StoreOutcome = { storeId: 2, address, state: 'failed', error, elapsedMs: 1 };
+  expect(storeLines(failed)).toEqual(['store 2: failed: It is silent']);
+  expect(clusterSummaryOf([failed]).stores).toMatchObject([{ freed_bytes: null }]);
+  expect(failureOfStores([])).toBeUndefined();
+  expect(failureOfStores([failed])).toMatchObject({ code: 'NOKV_TIMEOUT' });
 });

@@ -4,7 +4,6 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { NO_CATALOG } from '../../../src/base/auth/catalog-codec.js';
 import { grantRole, removeUser, revokeRole } from '../../../src/base/auth/catalog-edits.js';
 import { NokvError } from '../../../src/base/errors.js';
-import { RecordExchange } from '../../../src/cluster/rpc/net/record-exchange.js';
 import { SCRIPT_TOOLS } from '../../../src/env/script-tools.js';
 import { AdminSession } from '../../../src/library/client/admin/admin-session.js';
 import type { Credentials } from '../../../src/library/client/credentials.js';
@@ -197,17 +196,6 @@ it('a separate gateway admits no client while its only node does not know the us
   await startSpare(world, []);
   const connect = await startGateway(world, 1, { secret: SECRET }, { addresses: ['10.0.0.4:20170'] });
   expect(await connect().ask('GET b')).toMatch(/^LOADING/);
-});
-
-it('a node of an earlier release, which sends no catalog, proves that there are no users', async () => {
-  const receive = vi.spyOn(RecordExchange.prototype, 'receiveCatalog');
-  receive.mockReturnValue(undefined);
-  onTestFinished(() => receive.mockRestore());
-  const world = await new SecuredWorld({ cuts: ['m'] }).start();
-  await world.settled((await world.connect({ secret: SECRET })).put('a', '1'));
-  const copy = await startSpare(world, [1]);
-  expect(copy.isUnknown).toBe(true);
-  await world.until(() => !copy.isUnknown, 5000);
 });
 
 it('the client of a store that reaches no node at its start serves once a node answers', async () => {

@@ -8,7 +8,7 @@ import { SILENT_LOG } from '../../../src/base/env.js';
 import { KIB, MIB } from '../../../src/base/limits.js';
 import { Reaper } from '../../../src/redis/expiry/reaper.js';
 import { elementSpan } from '../../../src/redis/rows/element-keys.js';
-import { hasHeadMark, idOfValue, isChunkedHead } from '../../../src/redis/rows/head.js';
+import { idOfValue, isChunkedHead, isHead } from '../../../src/redis/rows/head.js';
 import { bytes, serve, serveAgain } from '../backend/embedded/backend-fixture.js';
 import { untilUsed } from '../cache/cache-fixture.js';
 import { embedded } from '../push/peers.js';
@@ -68,7 +68,7 @@ describe('a string', () => {
     store.run('copy', 'set', 'copy');
     store.run('bitop', 'not', 'inverse', 'set');
     for (const key of ['limit', 'created', 'set', 'copy', 'inverse']) {
-      expect(hasHeadMark(rowOf(store, key)), key).toBe(false);
+      expect(isHead(rowOf(store, key)), key).toBe(false);
       store.run('append', key, 'y');
       expect(isChunkedHead(rowOf(store, key)), key).toBe(true);
     }

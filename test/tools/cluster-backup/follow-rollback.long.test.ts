@@ -91,42 +91,17 @@ it('takes no proof from a follower that has continued an older copy of the targe
   expect(await keysAt(world, (await world.follow()).checkpoint())).toEqual(['kept', 'x', 'y', 'z']);
 });
 
-describe('a follower whose marker the stores begin to refuse', () => {
-  const denyMarkers = (): (() => void) =>
-    intercept((call, handle) =>
-      call.kind === 'write' && call.operations[0]?.family === FAMILY_REPLICATED_SYSTEM
-        ? refusal('NOKV_DENIED')
-        : handle(),
-    );
-
-  it.each([false, true])('notices a rollback (same follower: %s)', async (isSame) => {
-    const world = await new FollowedWorld({ stores: [1], times }).start();
-    const first = await world.follow();
-    await world.settled(first.checkpoint());
-    const putBack = await copyOf(world);
-    denyMarkers();
-    await put(world, 'taken back');
-    await world.settled(first.checkpoint());
-    expect(await endsOf(world)).toEqual([undefined]);
-    if (!isSame) world.killFollower();
-    await putBack();
-    await put(world, 'z');
-    const follower = isSame ? first : await world.follow();
-    expect(await keysAt(world, follower.checkpoint())).toEqual(['z']);
-  });
-
-  it('keeps its chain through a rolling upgrade, and through its own restart afterwards', async () => {
-    const world = await new FollowedWorld({ times }).start();
-    const allowMarkers = denyMarkers();
-    const first = await world.follow();
-    await put(world, 'a');
-    await restartInTurn(world);
-    allowMarkers();
-    await put(world, 'z');
-    await world.settled(first.stop());
-    expect(await keysAt(world, (await world.follow()).checkpoint())).toEqual(['a', 'z']);
-    expect(await endsOf(world)).toEqual([undefined]);
-  });
+it('logs nothing while the stores refuse its marker', async () => {
+  const world = await new FollowedWorld({ stores: [1], times }).start();
+  const follower = await world.follow();
+  await world.settled(follower.checkpoint());
+  intercept((call, handle) =>
+    call.kind === 'write' && call.operations[0]?.family === FAMILY_REPLICATED_SYSTEM
+      ? refusal('NOKV_DENIED')
+      : handle(),
+  );
+  await put(world, 'unproven');
+  await expect(world.settled(follower.checkpoint())).rejects.toMatchObject({ code: 'NOKV_DENIED' });
 });
 
 describe('a full backup', () => {

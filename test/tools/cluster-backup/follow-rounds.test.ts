@@ -29,6 +29,8 @@ describe('the answers for one timestamp', () => {
       ...state,
       stores: [],
       locks: [],
+      runs: { storeId: peerId, createdMs: 0, runs: [] },
+      applied: [],
       terms,
       resolved,
     });

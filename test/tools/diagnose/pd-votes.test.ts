@@ -5,7 +5,6 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { TimeoutError } from '../../../src/base/errors.js';
 import { surveyProblem } from '../../../src/cli/reports/survey-problem.js';
-import { OwnRegion } from '../../../src/cluster/pd/own-region.js';
 import { ChangeGuard } from '../../../src/cluster/raftstore/admin/change-guard.js';
 import { LostReplicas } from '../../../src/cluster/raftstore/repair/lost-replicas.js';
 import { PD_REGION } from '../../../src/cluster/rpc/pd-region.js';
@@ -55,47 +54,31 @@ function holdPromotions(): () => void {
   return undo;
 }
 
-/** Lets PD's leader list the members as release 0.9.0 does. */
-function hideVotes(): void {
-  onTestFinished(
-    wrapMethod(OwnRegion.prototype, 'members', function (members) {
-      return members.call(this).map(({ id, address, isUp }) => ({ id, address, isUp }));
-    }),
-  );
-}
-
 const withoutVote = (member: number): [string[], string] => [
   [`member ${member} at 10.0.1.${member}:20170 cannot vote yet`],
   'control plane short of voters',
 ];
 
 describe('a replaced member of PD', () => {
-  it.each(['this release', 'an earlier release'])(
-    'fails every check while it is a learner under a leader of %s',
-    async (release) => {
-      if (release !== 'this release') hideVotes();
-      const world = await started();
-      const promote = holdPromotions();
-      const member = await wipeFollower(world);
-      const node = world.members.get(member)!;
-      await world.until(() => node.regions.peers.get(PD_REGION)?.region.state === 'live');
-      await world.pass(1_000);
-      const { health, readiness } = probesOf(node);
-      expect(await verdictsOf(world)).toEqual(withoutVote(member));
-      expect([health(), readiness()]).toEqual(Array(2).fill('this member cannot vote yet'));
-      // The survey of `nokv top` asks no member, and has only the word of the leader.
-      expect(surveyProblem(await world.settled(surveyorOf(world).survey()))).toBe(
-        release === 'this release' ? withoutVote(member)[1] : '',
-      );
-      promote();
-      await world.pass(1_000);
-      expect(await verdictsOf(world)).toEqual([[], '']);
-      expect([health(), readiness()]).toEqual(['', '']);
-    },
-  );
+  it('fails every check while it is a learner', async () => {
+    const world = await started();
+    const promote = holdPromotions();
+    const member = await wipeFollower(world);
+    const node = world.members.get(member)!;
+    await world.until(() => node.regions.peers.get(PD_REGION)?.region.state === 'live');
+    await world.pass(1_000);
+    const { health, readiness } = probesOf(node);
+    expect(await verdictsOf(world)).toEqual(withoutVote(member));
+    expect([health(), readiness()]).toEqual(Array(2).fill('this member cannot vote yet'));
+    // The survey of `nokv top` asks no member, and has only the word of the leader.
+    expect(surveyProblem(await world.settled(surveyorOf(world).survey()))).toBe(withoutVote(member)[1]);
+    promote();
+    await world.pass(1_000);
+    expect(await verdictsOf(world)).toEqual([[], '']);
+    expect([health(), readiness()]).toEqual(['', '']);
+  });
 
   it('fails every check while the leader still counts its lost replica as a voter', async () => {
-    hideVotes();
     onTestFinished(replaceMethod(LostReplicas.prototype, 'round', () => undefined));
     const world = await started();
     const member = await wipeFollower(world);

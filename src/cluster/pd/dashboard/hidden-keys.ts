@@ -1,6 +1,6 @@
 /**
  * Removes the keys from the views of the cluster page, for a user who may not read all keys. The node that the user
- * has called does this, so it also covers the views of a PD leader of an older release.
+ * has called does this, because only that node knows the user.
  *
  * Besides the bounds of regions, the messages of errors are removed, because they may quote a key.
  */
@@ -39,10 +39,10 @@ function clusterWithoutKeys(view: ClusterView): ClusterView {
     ...view,
     hidesKeys: true,
     regions: view.regions.map(regionOf),
-    alarms: alarmsWithoutKeys(view.alarms ?? []),
+    alarms: alarmsWithoutKeys(view.alarms),
     operators: view.operators.map((operator) => ({ ...operator, problem: '' })),
     snapshots: view.snapshots?.map((snapshot) => ({ ...snapshot, problem: '' })),
-    snapshotLines: (view.snapshotLines ?? []).map((line) => line.replace(/: failed: .*/s, ': failed')),
+    snapshotLines: view.snapshotLines.map((line) => line.replace(/: failed: .*/s, ': failed')),
   };
 }
 

@@ -14,7 +14,7 @@ import { nodeNameOf } from '../../rpc/messages/alarm-text.js';
 import { ruleOf } from '../../rpc/messages/alarms.js';
 import type { ReportedStatus } from '../../rpc/messages/status.js';
 import type { Route } from '../routes.js';
-import { type ReplicaTotals, SLOT_MS, SLOTS_MAX, StoreHistory } from './store-history.js';
+import { SLOT_MS, SLOTS_MAX, StoreHistory } from './store-history.js';
 import type { LoadEventKind, LoadView, StoreSeries } from './view-types.js';
 
 export const LOAD_VIEW = 'load';
@@ -44,13 +44,15 @@ export class LoadHistory {
   }
 
   /** Records the load in a report, and the alarms that the store's previous report did not have. */
-  recordReport({ storeId, load, alarms = [] }: ReportedStatus, totals: ReplicaTotals): void {
+  recordReport({ storeId, load, alarms = [] }: ReportedStatus): void {
     const slot = this.#advance();
     const store = this.#historyOf(storeId);
     if (store === undefined) return;
-    // A quick restart leaves no gap in the charts, so it gets a mark.
-    if (store.showsRestart(slot, load)) this.#mark('alarm', `store ${storeId} has restarted`, slot);
-    store.record(slot, load, totals);
+    if (load !== undefined) {
+      // A quick restart leaves no gap in the charts, so it gets a mark.
+      if (store.showsRestart(slot, load)) this.#mark('alarm', `store ${storeId} has restarted`, slot);
+      store.record(slot, load);
+    }
     const names = new Set<string>();
     for (const { kind, regionId, ageMs } of alarms) {
       const name = `${kind} ${regionId}`;

@@ -14,14 +14,7 @@ const RING_LENGTH = SLOTS_MAX + 1;
  * The offsets of the numbers of a slot in the ring. SLOT is the number of the slot, which tells it from those of
  * earlier rounds.
  */
-const [SLOT, IS_OLDER, REQUESTS, READ_MS, WRITE_MS, DISK_BYTES, WIDTH] = [0, 1, 2, 3, 4, 5, 6];
-
-/** The sums over the replicas of a report. They stand in for the load of a store of an older release. */
-export interface ReplicaTotals {
-  /** The rows that are read and written per second. */
-  readonly rows: number;
-  readonly bytes: number;
-}
+const [SLOT, REQUESTS, READ_MS, WRITE_MS, DISK_BYTES, WIDTH] = [0, 1, 2, 3, 4, 5];
 
 export class StoreHistory {
   /** The slot in which the store became known. */
@@ -44,29 +37,25 @@ export class StoreHistory {
    * True if the store has started since its last report. A report that a later one has overtaken also has lower
    * counters.
    */
-  showsRestart(slot: number, load: StoreLoad | undefined): boolean {
-    if (load === undefined || this.#last === undefined || continues(load, this.#last)) return false;
+  showsRestart(slot: number, load: StoreLoad): boolean {
+    if (this.#last === undefined || continues(load, this.#last)) return false;
     return load.uptimeMs < (slot + 1 - this.lastSlot) * SLOT_MS;
   }
 
   /** Updates the values of a slot with a report. Slots must not decrease from call to call. */
-  record(slot: number, load: StoreLoad | undefined, totals: ReplicaTotals): void {
+  record(slot: number, load: StoreLoad): void {
     // After a silence, the counters have grown at unknown times, so the first report only sets the base.
     if (slot !== this.lastSlot) this.#base = slot === this.lastSlot + 1 ? this.#last : undefined;
-    if (load === undefined || !continues(load, this.#last ?? load)) this.#base = undefined;
+    if (!continues(load, this.#last ?? load)) this.#base = undefined;
     this.#base ??= load;
     this.#last = load;
     this.lastSlot = slot;
     const at = (slot % RING_LENGTH) * WIDTH;
-    if (load === undefined || this.#base === undefined) {
-      this.#ring.set([slot, 1, totals.rows, NaN, NaN, totals.bytes], at);
-      return;
-    }
     const reads = difference(load.reads, this.#base.reads);
     const writes = difference(load.writes, this.#base.writes);
     const seconds = (load.uptimeMs - this.#base.uptimeMs) / 1000;
     const requests = seconds === 0 ? NaN : (sumOf(reads) + sumOf(writes)) / seconds;
-    this.#ring.set([slot, 0, requests, p99MsOf(reads), p99MsOf(writes), load.diskBytes], at);
+    this.#ring.set([slot, requests, p99MsOf(reads), p99MsOf(writes), load.diskBytes], at);
   }
 
   /** Returns the values of `count` slots, beginning with `first`. */
@@ -80,7 +69,7 @@ export class StoreHistory {
         return value >= 100 ? Math.round(value) : Math.round(value * 1000) / 1000;
       });
     return {
-      olderSlots: column(IS_OLDER).flatMap((isOlder, i) => (isOlder === 1 ? [i] : [])),
+      olderSlots: [],
       requests: column(REQUESTS),
       readMs: column(READ_MS),
       writeMs: column(WRITE_MS),

@@ -13,10 +13,10 @@ export interface ClusterView extends StoresReport {
   readonly regions: readonly RegionView[];
   /** The totals of the regions that the list leaves out. Absent if it is complete. */
   readonly unlisted?: Readonly<Record<'regions' | 'problems' | 'bytes' | 'writes' | 'reads', number>>;
-  /** One line for each of the first `snapshots`. A PD leader of an older release sends none. */
-  readonly snapshotLines?: readonly string[];
-  /** The alarms in the last report of each store. A PD leader of an older release sends none. */
-  readonly alarms?: readonly AlarmView[];
+  /** One line for each of the first `snapshots`. */
+  readonly snapshotLines: readonly string[];
+  /** The alarms in the last report of each store. */
+  readonly alarms: readonly AlarmView[];
   /** True if the user may not read all keys, so that the view shows none. */
   readonly hidesKeys?: boolean;
 }
@@ -100,11 +100,8 @@ export interface StoreSeries {
   /** The store has belonged to the cluster from slot `from` up to slot `to`, exclusively. */
   readonly from: number;
   readonly to: number;
-  /**
-   * The slots in which the store ran an older release. Their `requests` count rows, and their `diskBytes` is an
-   * estimate.
-   */
-  readonly olderSlots: readonly number[];
+  /** Always empty. The page of a 0.10.0 member reads this list from the view of any leader. */
+  readonly olderSlots: readonly never[];
   /** Per second. */
   readonly requests: readonly (number | null)[];
   /** The 99th percentile, or null without such a request. */
@@ -132,7 +129,7 @@ export interface NodeRow {
   readonly id: number;
   readonly address: string;
   readonly isMember: boolean;
-  readonly problem: '' | 'no answer' | 'older release';
+  readonly problem: '' | 'no answer';
   readonly version?: string | undefined;
   readonly isLeader?: boolean | undefined;
   readonly certificate?: { readonly renewMs: number; readonly expiresMs: number } | undefined;

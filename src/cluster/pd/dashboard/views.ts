@@ -41,8 +41,8 @@ export function clusterView(
 ): ClusterView {
   const regions = routes.map((known) => regionView(known, nowMs));
   const alarms = [...registry.known].flatMap(([storeId, { facts }]) => alarmTexts(storeId, facts?.alarms));
-  const snapshotLines = report.snapshots?.slice(0, SNAPSHOTS_LISTED_MAX).map(snapshotLine);
-  return { clusterId, ...report, regions, alarms, ...(snapshotLines && { snapshotLines }) };
+  const snapshotLines = (report.snapshots ?? []).slice(0, SNAPSHOTS_LISTED_MAX).map(snapshotLine);
+  return { clusterId, ...report, regions, alarms, snapshotLines };
 }
 
 /**
@@ -86,7 +86,7 @@ export async function clusterViewJson(
   });
   const rest = {
     ...head,
-    alarms: [...gapAlarms(finder.gaps), ...(head.alarms ?? [])],
+    alarms: [...gapAlarms(finder.gaps), ...head.alarms],
     regions: undefined,
     unlisted: unlisted.regions > 0 ? unlisted : undefined,
   };

@@ -53,9 +53,7 @@ export class PdMembers {
     this.#learn(memory.load(), false);
   }
 
-  /**
-   * Asks a member for the list of members. Every member answers, also one that does not lead or runs an older release.
-   */
+  /** Asks a member for the list of members. Every member answers, also one that does not lead. */
   requestFrom(connection: PdConnection): void {
     if (this.#memory === undefined || !connection.isResponsive || this.#asking.has(connection)) return;
     this.#asking.add(connection);

@@ -1,7 +1,7 @@
 /**
  * Restores the replica count of regions. It replaces replicas on dead stores, adds missing replicas, and removes
- * learners that do not catch up. A replica that a running store has lost is replaced by its leader; PD does that only
- * for the leaders of older releases.
+ * learners that do not catch up. A replica that a running store has lost is replaced by its leader, without PD
+ * (raftstore/repair/lost-replicas.ts).
  */
 
 import { MIB } from '../../../base/limits.js';
@@ -22,10 +22,6 @@ const LOST_LEARNER_MS = 60_000;
  */
 const STUCK_LEARNER_MS = 1_800_000;
 
-/** The stores of the lost replicas that PD has to replace. */
-const lostOf = (plan: Plan, { leader, lost }: PlannedRegion): readonly number[] =>
-  plan.stores.get(leader)?.replacesLost === true ? [] : lost;
-
 export function repairRegions(plan: Plan): void {
   for (const region of plan.regions) {
     if (plan.isFree(region)) repair(plan, region);
@@ -42,11 +38,6 @@ function repair(plan: Plan, region: PlannedRegion): void {
     return;
   }
   if (region.settledMs < SETTLED_MS) return;
-  const [lost] = lostOf(plan, region);
-  if (lost !== undefined) {
-    replaceLost(plan, region, lost);
-    return;
-  }
   const count = region.voters.length;
   if (count >= replicas) return;
   const place = placeFor(plan, region, 0);
@@ -57,17 +48,6 @@ function repair(plan: Plan, region: PlannedRegion): void {
   } else {
     plan.propose(region, { kind: 'add', from: 0, to: place.storeId, reason });
   }
-}
-
-/**
- * Moves a replica whose disk was lost. If no other store can take it, the replica is removed, and a later round adds a
- * new one.
- */
-function replaceLost(plan: Plan, region: PlannedRegion, from: number): void {
-  const reason = `store ${from} has lost its disk`;
-  const place = placeFor(plan, region, from);
-  if (place === undefined) plan.propose(region, { kind: 'remove', from, to: 0, reason });
-  else plan.propose(region, { kind: 'move', from, to: place.storeId, reason });
 }
 
 /**
@@ -82,11 +62,6 @@ function explain(plan: Plan, region: PlannedRegion): void {
   }
   if (region.isStale) return;
   for (const id of region.learners) {
-    if (lostOf(plan, region).includes(id) && region.settledMs >= SETTLED_MS) {
-      const reason = `store ${id} has lost the replica that was to get a copy`;
-      plan.propose(region, { kind: 'remove', from: id, to: 0, reason });
-      return;
-    }
     const silentMs = plan.stores.get(id)?.silentMs ?? 0;
     const isSilent = silentMs > LOST_LEARNER_MS;
     const idleMs = Math.min(region.settledMs, region.snapshotIdleMs ?? Infinity);

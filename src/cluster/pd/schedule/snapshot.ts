@@ -29,8 +29,6 @@ export interface StoreInfo {
   readonly isReporting: boolean;
   /** True if an operator is draining the store. */
   readonly isDrained: boolean;
-  /** True if the leaders on this store replace lost replicas without PD. */
-  readonly replacesLost?: boolean | undefined;
   /** True if the store hands its leaderships away, because its disk or its connection to PD has a fault. */
   readonly isUnfit?: boolean | undefined;
   /**

@@ -150,9 +150,10 @@ export class TsoAllocator {
    * Records the clock of a store. The caller does this when the report arrives, because the reading counts as current.
    */
   recordClock({ storeId, clock }: ReportedStatus): void {
+    if (clock === undefined) return;
     const { clocks } = this.#host.region;
-    clocks.record(storeId, clock?.wallMs);
-    clocks.raiseOffset(clock?.offsetMs ?? 0);
+    clocks.record(storeId, clock.wallMs);
+    clocks.raiseOffset(clock.offsetMs);
   }
 
   /** Processes some replicas of a report, including followers and replicas that wait for a split. */

@@ -79,14 +79,8 @@ export function drawChart(chart: Chart, stores: readonly StoreSeries[], axis: Ti
     return line;
   });
   const lines = stores.flatMap((store, index) => {
-    const older = new Set(store.olderSlots);
-    // The values of an older release measure something else, so they get a dashed line of their own.
-    return [false, true].flatMap((isOlder) => {
-      const own = store[chart.field].map((one, slot) => (older.has(slot) === isOlder ? one : null));
-      const d = pathOf(own, scale, axis);
-      const style = `${colorOf(index)}${isOlder ? ' older' : ''}`;
-      return d === '' ? [] : [shape('path', { d, class: style, 'data-store': store.storeId })];
-    });
+    const d = pathOf(store[chart.field], scale, axis);
+    return d === '' ? [] : [shape('path', { d, class: colorOf(index), 'data-store': store.storeId })];
   });
   const box = { viewBox: `0 0 ${axis.columns} 100`, preserveAspectRatio: 'none' };
   return [...grid, shape('svg', box, ...lines)];

@@ -79,12 +79,9 @@ export class LoadCharts {
     this.#highlight();
   }
 
-  /** Says why there is no new view. The charts of the last one stay. */
-  showProblem(reason: string): void {
-    const isOlder = reason.startsWith('There is no view');
-    byId('load-note', HTMLElement).textContent = isOlder
-      ? 'The leader of PD runs an older release, which keeps no history.'
-      : 'PD does not answer, so the history is not up to date.';
+  /** Says that there is no new view. The charts of the last one stay. */
+  showProblem(): void {
+    byId('load-note', HTMLElement).textContent = 'PD does not answer, so the history is not up to date.';
   }
 
   /** The slot under the cursor, or -1 while the history has none. */
@@ -194,12 +191,10 @@ function outagesOf({ slots, stores }: LoadView): Outage[] {
 }
 
 function noteOf(view: LoadView, axis: TimeAxis): string {
-  const { beginsWithTerm, omittedStores, stores } = view;
+  const { beginsWithTerm, omittedStores } = view;
   const why = beginsWithTerm ? ', when PD elected its present leader' : ', one hour ago';
-  const hasOlder = stores.some(({ olderSlots }) => olderSlots.length > 0);
   return [
     `The history begins at ${clockText(axis.timeOf(0))}${why}.`,
-    hasOlder ? 'Dashed: an older release, which reports only rows and an estimated size.' : '',
     omittedStores > 0 ? `It has no room for ${countText(omittedStores)} of the stores.` : '',
   ]
     .filter((text) => text !== '')
@@ -212,13 +207,10 @@ function cellsOf(store: StoreSeries, slot: number): HTMLElement[] {
     cell.colSpan = CHARTS.length;
     return [cell];
   }
-  const isOlder = store.olderSlots.includes(slot);
   return CHARTS.map(({ field, text }) => {
     const value = store[field][slot] ?? null;
     if (value === null) return element('td', 'number none', '-');
-    const unit = field !== 'requests' ? '' : isOlder ? ' rows/s' : '/s';
-    const about = isOlder && field === 'diskBytes' ? '~' : '';
-    return element('td', 'number', `${about}${text(value)}${unit}`);
+    return element('td', 'number', `${text(value)}${field === 'requests' ? '/s' : ''}`);
   });
 }
 

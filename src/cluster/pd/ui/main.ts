@@ -44,7 +44,7 @@ function showCluster(view: ClusterView): void {
   byId('cluster', HTMLElement).textContent = clusterId;
   tiles.show(stores, regions, view.unlisted);
   showStores(view);
-  alarms.stores = view.alarms ?? [];
+  alarms.stores = view.alarms;
   showAlarms([...alarms.members, ...alarms.stores]);
   const ids = stores.map(({ storeId }) => storeId);
   table.show(regions, ids);
@@ -81,8 +81,8 @@ async function refreshFindings(): Promise<void> {
 async function refreshLoad(): Promise<void> {
   try {
     charts.show((await ask('load')) as LoadView);
-  } catch (error) {
-    charts.showProblem(error instanceof Error ? error.message : String(error));
+  } catch {
+    charts.showProblem();
   }
 }
 

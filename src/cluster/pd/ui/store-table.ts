@@ -9,7 +9,7 @@ const NUMBERS = ['Replicas', 'Leaders', 'Free'];
 /** The most operators that the page lists. */
 const OPERATORS_MAX = 8;
 
-export function showStores({ stores, operators, snapshotLines = [] }: ClusterView): void {
+export function showStores({ stores, operators, snapshotLines }: ClusterView): void {
   const head = element('tr', '', ...COLUMNS.map((name) => element('th', NUMBERS.includes(name) ? 'number' : '', name)));
   const largest = Math.max(1, ...stores.map(({ bytes }) => bytes));
   const rows = stores.map((store) => rowOf(store, largest));

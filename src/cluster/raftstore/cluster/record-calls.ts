@@ -43,9 +43,8 @@ export function hasCatalog(remote: Remote): remote is Remote & { catalog: Encode
 }
 
 /**
- * A node's answer that there are no users counts only if that node has heard from its cluster. A node of an earlier
- * release gives this answer on a new disk too. A node that has missed the upgrade which allows users is no witness
- * either.
+ * A node's answer that there are no users counts only if that node has heard from its cluster. A node that has missed
+ * the upgrade which allows users is no witness either.
  */
 function provesNoUsers({ access, record: own }: ClusterState, { catalog, record }: Remote): boolean {
   if (!access.isRequired || catalog === undefined || catalog === NO_CATALOG) return false;

@@ -8,14 +8,12 @@ import { ByteWriter } from '../../../base/bytes/byte-writer.js';
 import { checkRowFormat } from '../../../base/bytes/format-byte.js';
 import { int, struct } from '../../../base/bytes/schema.js';
 import { CorruptionError } from '../../../base/errors.js';
-import { VERSION_OF_ENCRYPTION_RULE } from '../../rpc/format.js';
 import {
   CLUSTER_RECORD,
   CLUSTER_VERSION_MAX,
   CLUSTER_VERSION_OF_PROTOCOL_8,
   type ClusterRecord,
-  withRecordTrailer,
-  writeRecordTrailer,
+  ENCRYPTION,
 } from '../../rpc/messages/cluster-record.js';
 
 export const RECORD_KEY = new TextEncoder().encode('cluster/record');
@@ -40,7 +38,7 @@ export function encodeRecordRow(row: RecordRow): Uint8Array {
   const hasTrailer = row.record.version >= CLUSTER_VERSION_OF_PROTOCOL_8;
   writer.u8(hasTrailer ? FORMAT_WITH_TRAILER : FORMAT);
   ROW.write(writer, row);
-  if (hasTrailer) writeRecordTrailer(writer, row.record, VERSION_OF_ENCRYPTION_RULE);
+  if (hasTrailer && row.record.encryption !== undefined) ENCRYPTION.write(writer, row.record.encryption);
   return writer.copy();
 }
 
@@ -53,7 +51,9 @@ export function decodeRecordRow(bytes: Uint8Array, file: string): RecordRow {
   const format = reader.u8();
   if (format !== FORMAT) checkRowFormat(format, FORMAT_WITH_TRAILER, file);
   const { record, proposal } = ROW.read(reader);
-  const row = { record: format === FORMAT ? record : withRecordTrailer(record, reader), proposal };
+  const mayHaveRule = format !== FORMAT && record.version >= CLUSTER_VERSION_OF_PROTOCOL_8;
+  const rule = mayHaveRule && !reader.isDone && { encryption: ENCRYPTION.read(reader) };
+  const row = { record: { ...rule, ...record }, proposal };
   if (!reader.isDone) {
     throw new CorruptionError('cluster record does not decode', { file, offset: 0 });
   }

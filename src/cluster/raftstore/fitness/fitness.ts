@@ -4,7 +4,6 @@
  */
 
 import type { Clock } from '../../../base/env.js';
-import { VERSION_OF_FITNESS } from '../../rpc/format.js';
 import { type FitnessMessage, UNFIT_REGIONS_MAX } from '../../rpc/messages/peer.js';
 import type { Transport } from '../../rpc/services.js';
 import type { Alarms } from '../status/alarms.js';
@@ -115,10 +114,8 @@ export class Fitness {
 
   /** True if the replica on another store would be a better leader of the region than this store's. */
   isFitter(storeId: number, regionId: number): boolean {
-    const { clock, transport } = this.#host;
+    const { clock } = this.#host;
     const own = this.ownHandicap(regionId);
-    // A store of an earlier release sends no reports. It is a safe guess only if this store has a grave fault.
-    if (this.#isOlder(storeId)) return own > LESSER_FAULTS && transport.isConnected(storeId);
     const other = this.handicapOf(storeId, regionId);
     if (other === undefined || other >= own) return false;
     if ((own ^ other) > LESSER_FAULTS) return clock.monotonicMs() - this.#sinceMs >= GRAVE_SETTLE_MS;
@@ -168,9 +165,7 @@ export class Fitness {
     };
     this.#sentSpareBytes = spareBytes;
     for (const storeId of others()) {
-      if (transport.isConnected(storeId) && !this.#isOlder(storeId)) {
-        transport.send(storeId, { kind: 'fitness', payload });
-      }
+      if (transport.isConnected(storeId)) transport.send(storeId, { kind: 'fitness', payload });
     }
     for (const storeId of this.#reports.keys()) {
       if (this.#recentReport(storeId) === undefined) this.#reports.delete(storeId);
@@ -195,9 +190,5 @@ export class Fitness {
     const report = this.#reports.get(storeId);
     if (report === undefined || !transport.isConnected(storeId)) return undefined;
     return clock.monotonicMs() - report.receivedMs <= REPORT_MS_MAX ? report : undefined;
-  }
-
-  #isOlder(storeId: number): boolean {
-    return (this.#host.transport.versionOf?.(storeId) ?? VERSION_OF_FITNESS) < VERSION_OF_FITNESS;
   }
 }

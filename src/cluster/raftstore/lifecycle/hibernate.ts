@@ -53,9 +53,7 @@ const RECHECK_TICKS = 10;
  * SHORT_IDLE_TICKS.
  */
 const FEW_REPLICAS = 32;
-/**
- * One tick sends the commit index. Followers of release 0.8.0 must have applied it, which they do by their next tick.
- */
+/** One tick sends the commit index, and the followers have applied it by their next tick. */
 const SHORT_IDLE_TICKS = 3;
 /** The leaders that wake per tick for the stores that have returned. */
 const WAKES_PER_TICK = 32;

@@ -9,7 +9,6 @@
 
 import type { Env, Timer } from '../../../base/env.js';
 import { hasCode } from '../../../base/errors.js';
-import { VERSION_OF_CLUSTER_RECORD } from '../../rpc/format.js';
 import { LEGACY_RECORD } from '../../rpc/messages/cluster-record.js';
 import type { IdentityMessage } from '../../rpc/messages/peer.js';
 import type { Transport } from '../../rpc/services.js';
@@ -99,8 +98,6 @@ export class IdentitySearch {
 
   #send(region: RegionMeta, to: number, identity: number, isDecided: boolean): void {
     const storeId = region.stores.get(to) ?? 0;
-    // An older store would close the connection on this message.
-    if ((this.#transport.versionOf?.(storeId) ?? 0) < VERSION_OF_CLUSTER_RECORD) return;
     const payload = { regionId: region.regionId, from: region.peerId, to, identity, isDecided };
     this.#transport.send(storeId, { kind: 'identity', payload });
   }

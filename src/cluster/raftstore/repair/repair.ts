@@ -35,8 +35,6 @@ import { LossProofs } from './loss-proofs.js';
 
 /** A corrupt replica repeats its request for a snapshot at this interval. */
 const REQUEST_TICKS = 5;
-/** The first protocol version that has repair messages. */
-const REPAIR_PROTOCOL = 4;
 const DATA_FILE = /\.(?:sst|vlog)$/;
 
 export interface RepairHost {
@@ -246,7 +244,6 @@ export class Repair {
     // An installation may have to rewrite a table that waits for its salvage, and would then fail after the whole
     // transfer.
     if ([...db.salvager.files.values()].some(({ unreadable }) => unreadable.length === 0)) return;
-    if ((transport.versionOf?.(storeId) ?? REPAIR_PROTOCOL) < REPAIR_PROTOCOL) return;
     transport.send(storeId, { kind: 'repair', payload: { regionId, peerId } });
   }
 

@@ -26,8 +26,7 @@ const CLOCKS_MIN = 3;
 const CACHE_MS = 100;
 
 interface Reading {
-  /** Undefined if the node runs an older release, which does not send its clock. */
-  readonly wallMs: number | undefined;
+  readonly wallMs: number;
   /** The monotonic time at which the reading arrived. */
   readonly heardMs: number;
 }
@@ -56,11 +55,8 @@ export class NodeClocks {
     if (offsetMs > this.#offsetMs) this.#offsetMs = offsetMs;
   }
 
-  /**
-   * Records the clock of another node. `wallMs` undefined: the node is too old to send one, and counts as agreeing with
-   * this node.
-   */
-  record(storeId: number, wallMs: number | undefined): void {
+  /** Records the clock of another node. */
+  record(storeId: number, wallMs: number): void {
     this.#readings.set(storeId, { wallMs, heardMs: this.#clock.monotonicMs() });
   }
 
@@ -107,8 +103,7 @@ export class NodeClocks {
       if (storeId === this.#storeId) {
         times.push(ownMs);
       } else if (reading !== undefined && monotonicMs - reading.heardMs <= READING_MS_MAX) {
-        const { wallMs, heardMs } = reading;
-        times.push(wallMs === undefined ? ownMs : wallMs + monotonicMs - heardMs);
+        times.push(reading.wallMs + monotonicMs - reading.heardMs);
       }
     }
     const majority = Math.floor(group.length / 2) + 1;

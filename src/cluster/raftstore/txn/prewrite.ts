@@ -83,8 +83,8 @@ function checkRoomForLocks({ locks, limits }: TxnContext, { operations }: Prewri
 
 /**
  * Returns the time from which the TTLs of a prewrite count. All regions count from startTs, so that the rows of a
- * transaction expire together. The client takes a new startTs for that purpose. An older client may use the timestamp
- * of its reads instead, which can be minutes old; its TTLs count from `nowMs`.
+ * transaction expire together. The client takes a new startTs for that purpose. If it uses the timestamp of its reads
+ * instead, which can be minutes old, the TTLs count from `nowMs`.
  */
 function ttlOrigin({ transaction, startTs: readTs }: PrewriteCall, nowMs: number): number {
   return transaction.startTs === readTs ? nowMs : wallMsOf(transaction.startTs);

@@ -18,10 +18,7 @@ import type { NodeStatus } from './status.js';
  */
 export interface StatusCall {
   readonly kind: 'status';
-  /**
-   * Limits the regions in the status to those that a client needs for routing. Only for nodes of
-   * VERSION_OF_NEARBY_REGIONS.
-   */
+  /** Limits the regions in the status to those that a client needs for routing. */
   readonly near?: NearKeys | undefined;
 }
 

@@ -65,8 +65,7 @@ export interface ChangesResult {
 export const OLDEST_KEPT = 1;
 /**
  * A call with a position sets `upTo` to this value to ask for whatever exists, also beyond the locks of slow
- * transactions. The response is then not final, and may lack changes. An older store takes the value for a version that
- * has passed, and responds without changes.
+ * transactions. The response is then not final, and may lack changes.
  */
 export const PASS_LOCKS = 1;
 

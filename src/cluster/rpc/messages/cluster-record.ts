@@ -5,13 +5,13 @@
  */
 
 import type { EncodedCatalog } from '../../../base/auth/catalog-codec.js';
-import type { ByteReader } from '../../../base/bytes/byte-reader.js';
-import type { ByteWriter } from '../../../base/bytes/byte-writer.js';
 import { checked, int, list, oneOf, struct } from '../../../base/bytes/schema.js';
 import { NokvError } from '../../../base/errors.js';
-import { VERSION_OF_CLUSTER_RECORD, VERSION_OF_ENCRYPTION_RULE, VERSION_OF_PREDECESSORS } from '../format.js';
+import { hasFeature } from '../../../base/features.js';
+import type { FieldReader } from './field-reader.js';
 import { ENCRYPTION_RULES } from './key-rule.js';
 import { laterRestore, NO_RESTORE, RESTORE_STATE, type RestoreState } from './restore-state.js';
+import { positionalField, Trailer } from './trailer.js';
 
 /** The version of a cluster that was created before cluster versions existed. It admits nodes of protocol version 3. */
 export const CLUSTER_VERSION_MIN = 1;
@@ -77,7 +77,7 @@ export const BLANK_RECORD: ClusterRecord = {
   bannedStores: [],
 };
 
-/** Stands for the record of a workdir that has none, and of a node whose protocol cannot send one. */
+/** Stands for the record of a workdir that has none. */
 export const LEGACY_RECORD: ClusterRecord = { ...BLANK_RECORD, isolation: 'snapshot', revision: 1 };
 
 /** The record of a cluster that is created or migrated by this build. */
@@ -153,11 +153,8 @@ function unionOf(own: readonly number[], other: readonly number[]): readonly num
 /** An identity as messages, commands and watch tokens show it. */
 export const identityText = (identity: number): string => identity.toString(16).padStart(13, '0');
 
-/**
- * @throws NokvError NOKV_REFUSED if `remote` belongs to another cluster, is banned, or is too old for the cluster
- * version
- */
-export function checkRemote(own: ClusterRecord, { storeId, protocol, record }: Remote): void {
+/** @throws NokvError NOKV_REFUSED if `remote` belongs to another cluster, or is banned */
+export function checkRemote(own: ClusterRecord, { storeId, record }: Remote): void {
   if (own.identity !== 0 && record.identity !== 0 && own.identity !== record.identity) {
     const [found, wanted] = [identityText(record.identity), identityText(own.identity)];
     const message = `Cannot connect: the other node belongs to another cluster (identity ${found}, not ${wanted})`;
@@ -168,17 +165,6 @@ export function checkRemote(own: ClusterRecord, { storeId, protocol, record }: R
   }
   const isBanned = own.bannedStores.includes(storeId) || record.bannedStores.includes(storeId);
   if (isBanned) throw bannedError('Cannot connect', storeId);
-  if (protocol < oldestProtocolOf(own.version)) {
-    const message = `Cannot connect: cluster version ${own.version} refuses nodes of protocol version ${protocol}`;
-    throw new NokvError('NOKV_REFUSED', message, { hint: 'Upgrade nokv on the older node' });
-  }
-}
-
-/** Returns the oldest protocol version that a node may speak at this cluster version. Clients may be older. */
-function oldestProtocolOf(version: number): number {
-  if (version >= CLUSTER_VERSION_OF_PROTOCOL_8) return VERSION_OF_ENCRYPTION_RULE;
-  if (version >= CLUSTER_VERSION_OF_PROTOCOL_5) return VERSION_OF_PREDECESSORS;
-  return version >= CLUSTER_VERSION_OF_PROTOCOL_4 ? VERSION_OF_CLUSTER_RECORD : 0;
 }
 
 /** `cannot` begins the message, such as "Cannot connect". */
@@ -237,7 +223,7 @@ const REVISION_MAX = 2 ** 32;
 const REVISION = checked(int, (revision) => revision <= REVISION_MAX);
 const SETTING = struct<Setting>({ value: int, revision: REVISION });
 
-/** The encoding of a record, in a message or a row. The encryption rule follows separately, in `writeRecordTrailer`. */
+/** The encoding of a record, in a message or a row. The encryption rule follows separately, in a trailer. */
 export const CLUSTER_RECORD = struct<ClusterRecord>({
   identity: int,
   version: checked(int, (version) => version >= CLUSTER_VERSION_MIN),
@@ -249,19 +235,17 @@ export const CLUSTER_RECORD = struct<ClusterRecord>({
   bannedStores: list(int, BANNED_STORES_MAX),
 });
 
-const ENCRYPTION = checked(SETTING, ({ value }) => value < ENCRYPTION_RULES.length);
+export const ENCRYPTION = checked(SETTING, ({ value }) => value < ENCRYPTION_RULES.length);
 
-/**
- * Ends a message or a row that has a record. Clients of older protocols stay welcome at every cluster version, and get
- * no trailer.
- */
-export function writeRecordTrailer(writer: ByteWriter, { encryption }: ClusterRecord, protocol: number): void {
-  if (encryption !== undefined && protocol >= VERSION_OF_ENCRYPTION_RULE) ENCRYPTION.write(writer, encryption);
-}
+/** Ends each message that has a record. */
+export const RECORD_TRAILER = new Trailer<Pick<ClusterRecord, 'encryption'>>(
+  { encryption: [1, ENCRYPTION] },
+  positionalField('encryption', ENCRYPTION),
+);
 
-/** Returns the record with the trailer that ends its message or row, if there is one. */
-export function withRecordTrailer(record: ClusterRecord, reader: ByteReader): ClusterRecord {
-  if (reader.isDone) return record;
-  if (record.version < CLUSTER_VERSION_OF_PROTOCOL_8) reader.ok = false;
-  return { encryption: ENCRYPTION.read(reader), ...record };
+/** Returns the record with the trailer that ends its message. */
+export function withRecordTrailer(record: ClusterRecord, reader: FieldReader): ClusterRecord {
+  const whole = RECORD_TRAILER.read(reader, record);
+  if (whole.encryption !== undefined && !hasFeature('cluster', record.version, 'encryptionRule')) reader.ok = false;
+  return whole;
 }

@@ -2,8 +2,7 @@
  * The call with which `nokv compact --cluster` drives one store, and its result. admin-codec.ts encodes them.
  *
  * The caller starts a run, and then polls it without a pause. The store stops the run when the caller leaves, or stops
- * polling. Both steps are idempotent, because the caller chooses the id of the run. Only stores of
- * VERSION_OF_COMPACTION understand the call.
+ * polling. Both steps are idempotent, because the caller chooses the id of the run.
  */
 
 import type { UserRange } from '../../../base/key-range.js';

@@ -102,9 +102,8 @@ export interface ResolveTsResult {
   readonly terms: readonly ReplicaTerm[];
   readonly resolved: readonly ResolvedRegion[];
   readonly locks: readonly BlockingLock[];
-  /** Both are absent before protocol version 6. */
-  readonly runs?: StoreRuns;
-  readonly applied?: readonly AppliedEntry[];
+  readonly runs: StoreRuns;
+  readonly applied: readonly AppliedEntry[];
 }
 
 /** The changes of one column family in a range of one region, after a position. */
@@ -148,8 +147,7 @@ export interface HistoryResult {
   readonly kind: 'history';
   /** One page for each of the leading parts. The caller asks again for the others. */
   readonly pages: readonly HistoryPage[];
-  /** Absent before protocol version 6. */
-  readonly runs?: StoreRuns;
+  readonly runs: StoreRuns;
 }
 
 export type FollowCall = ResolveTsCall | HistoryCall;

@@ -162,7 +162,7 @@ export interface GetCall {
   readonly bytesMax: number;
   /** The snapshot to read. Undefined reads the latest state. */
   readonly at: ReadSnapshot | undefined;
-  /** Asks for the version of each row. It needs protocol version 4. */
+  /** Asks for the version of each row. */
   readonly withVersions?: boolean | undefined;
   /** Marks the read of a reservation's holder within its client (`isKeepAlive`). It is not sent. */
   readonly isAtTurn?: boolean;

@@ -81,9 +81,7 @@ export interface StoresReport {
   readonly stores: readonly ReportedStore[];
   /** Running and planned operators come first, and then finished ones, newest first. */
   readonly operators: readonly ReportedOperator[];
-  /**
-   * The Raft snapshots in the recent reports of the stores. Absent if PD or the relaying store is of an older release.
-   */
+  /** The Raft snapshots in the recent reports of the stores. */
   readonly snapshots?: readonly SnapshotStatus[] | undefined;
 }
 
@@ -167,6 +165,6 @@ export interface ControlPlaneMember {
   readonly id: number;
   readonly address: string;
   readonly isUp: boolean;
-  /** False for a learner, and for a voter that ignores the leader. Absent if the leader runs a release up to 0.9.0. */
-  readonly canVote?: boolean;
+  /** False for a learner, and for a voter that ignores the leader. */
+  readonly canVote: boolean;
 }

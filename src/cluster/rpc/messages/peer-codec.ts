@@ -3,6 +3,8 @@
  * frame.
  */
 
+import { int } from '../../../base/bytes/schema.js';
+import { VERSIONS } from '../../../base/features.js';
 import {
   ConfState,
   Entry,
@@ -30,6 +32,7 @@ import type { FieldReader } from './field-reader.js';
 import type {
   BootstrapMessage,
   FitnessMessage,
+  HibernateMessage,
   IdentityMessage,
   MergeMessage,
   MergeMessageState,
@@ -41,6 +44,7 @@ import type {
   RemovalMessage,
 } from './peer.js';
 import { UNFIT_REGIONS_MAX } from './peer.js';
+import { positionalField, Trailer } from './trailer.js';
 
 const FLAG_REJECT = 1;
 const FLAG_SNAPSHOT = 2;
@@ -51,7 +55,17 @@ const MERGE_STATES: readonly MergeMessageState[] = ['ready', 'waiting', 'over', 
 const ENTRY_TYPES: readonly EntryType[] = [0, 1, 2];
 const NO_ENTRIES: readonly Entry[] = [];
 
-export function writePeerMessage(writer: FrameWriter, message: PeerMessage): void {
+const HIBERNATE_TRAILER = new Trailer<Pick<HibernateMessage, 'floor'>>(
+  { floor: [1, int] },
+  positionalField('floor', int),
+);
+
+/** `protocol` is the protocol version of the connection. */
+export function writePeerMessage(
+  writer: FrameWriter,
+  message: PeerMessage,
+  protocol: number = VERSIONS.wire.newest,
+): void {
   switch (message.kind) {
     case 'raft':
       writeEnvelope(writer, message.envelope);
@@ -79,7 +93,7 @@ export function writePeerMessage(writer: FrameWriter, message: PeerMessage): voi
       writer.varint(message.payload.regionId);
       writer.varint(message.payload.term);
       writer.varint(message.payload.index);
-      if (message.payload.floor !== undefined) writer.varint(message.payload.floor);
+      HIBERNATE_TRAILER.write(writer, message.payload, protocol);
       writer.end();
       return;
     case 'identity':
@@ -123,12 +137,8 @@ export function readPeerMessage(kind: number, reader: FieldReader): PeerMessage 
     case KIND_CLOCK:
       return { kind: 'clock', payload: { wallMs: reader.read(), offsetMs: reader.read() } };
     case KIND_HIBERNATE: {
-      const [regionId, term, index] = [reader.read(), reader.read(), reader.read()];
-      const payload = { regionId, term, index };
-      return {
-        kind: 'hibernate',
-        payload: reader.isDone ? payload : { ...payload, floor: reader.read() },
-      };
+      const payload: HibernateMessage = { regionId: reader.read(), term: reader.read(), index: reader.read() };
+      return { kind: 'hibernate', payload: HIBERNATE_TRAILER.read(reader, payload) };
     }
     default:
       return undefined;

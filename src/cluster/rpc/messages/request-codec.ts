@@ -4,21 +4,22 @@
  */
 
 import { union } from '../../../base/bytes/schema.js';
-import { KIND_REQUEST, VERSION_MAX, VERSION_OF_PREDECESSORS } from '../format.js';
+import { VERSIONS } from '../../../base/features.js';
+import { KIND_REQUEST } from '../format.js';
 import type { FrameWriter } from '../net/frame-writer.js';
 import { ADMIN_CALLS } from './admin-codec.js';
 import { BACKUP_CALLS } from './backup.js';
 import { type Call, PREDECESSORS_MAX, type Request, type RequestId } from './calls.js';
 import { CHANGES_CALLS } from './changes-codec.js';
-import { withRecordTrailer, writeRecordTrailer } from './cluster-record.js';
+import { RECORD_TRAILER, withRecordTrailer } from './cluster-record.js';
 import { type ExecuteCall, readExecuteCall, writeExecuteCall } from './execute.js';
 import type { FieldReader } from './field-reader.js';
-import { FOLLOW_CALLS, writeLagTrailer } from './follow-codec.js';
+import { FOLLOW_CALLS, SURVEY_TRAILER } from './follow-codec.js';
 import { BULK_CALLS } from './ingest-codec.js';
 import { readKvCall, writeKvCall } from './kv-codec.js';
 import type { KvCall } from './kv.js';
 import { PD_CALLS } from './pd-codec.js';
-import { writeStatusTrailer } from './status-codec.js';
+import { STATUS_TRAILER } from './status-codec.js';
 import { CALL_AFTER, CALL_EXECUTE, CALL_OF_HOLDER, CALL_OF_RESTORE } from './tags.js';
 import { readTxnCall, writeTxnCall } from './txn-codec.js';
 import type { TxnCall } from './txn.js';
@@ -34,7 +35,12 @@ const CALLS = union<Exclude<Call, KvCall | TxnCall | ExecuteCall>, 'kind'>('kind
 });
 
 /** `protocol` is the protocol version of the connection. */
-export function writeRequest(writer: FrameWriter, id: number, request: Request, protocol = VERSION_MAX): void {
+export function writeRequest(
+  writer: FrameWriter,
+  id: number,
+  request: Request,
+  protocol: number = VERSIONS.wire.newest,
+): void {
   writer.begin(KIND_REQUEST);
   writer.varint(id);
   writer.varint(Math.max(0, Math.ceil(request.leftMs)));
@@ -48,7 +54,7 @@ export function writeRequest(writer: FrameWriter, id: number, request: Request, 
     writer.varint(requestId.number);
     writer.clock(requestId.sentMs);
     writer.bool(requestId.isRepeated);
-    if (protocol >= VERSION_OF_PREDECESSORS) writePredecessors(writer, requestId.predecessors);
+    writePredecessors(writer, requestId.predecessors);
   }
   if (request.restoreRun !== undefined) {
     writer.u8(CALL_OF_RESTORE);
@@ -60,9 +66,9 @@ export function writeRequest(writer: FrameWriter, id: number, request: Request, 
     writer.varint(call.holder);
   }
   writeCall(writer, call);
-  if (call.kind === 'report') writeStatusTrailer(writer, call.status, protocol);
-  else if (call.kind === 'survey') writeLagTrailer(writer, call, protocol);
-  else if (call.kind === 'record' && call.merge !== undefined) writeRecordTrailer(writer, call.merge, protocol);
+  if (call.kind === 'report') STATUS_TRAILER.write(writer, call.status, protocol);
+  else if (call.kind === 'survey') SURVEY_TRAILER.write(writer, call, protocol);
+  else if (call.kind === 'record' && call.merge !== undefined) RECORD_TRAILER.write(writer, call.merge, protocol);
   writer.end();
 }
 
@@ -110,11 +116,16 @@ export function readRequest(reader: FieldReader): Request {
     tag = reader.u8();
   }
   const restoreRun = tag === CALL_OF_RESTORE ? reader.read() : undefined;
-  let call = readCall(reader, restoreRun === undefined ? tag : reader.u8());
-  if (call.kind === 'record' && call.merge !== undefined) {
-    call = { kind: 'record', merge: withRecordTrailer(call.merge, reader) };
-  }
+  const call = withTrailer(readCall(reader, restoreRun === undefined ? tag : reader.u8()), reader);
   return { leftMs, regionId, rangeVersion, term, requestId, call, restoreRun };
+}
+
+function withTrailer(call: Call, reader: FieldReader): Call {
+  if (reader.isDone) return call;
+  if (call.kind === 'report') return { ...call, status: STATUS_TRAILER.read(reader, call.status) };
+  if (call.kind === 'survey') return SURVEY_TRAILER.read(reader, call);
+  if (call.kind !== 'record' || call.merge === undefined) return call;
+  return { kind: 'record', merge: withRecordTrailer(call.merge, reader) };
 }
 
 function readCommand(reader: FieldReader): RequestId {

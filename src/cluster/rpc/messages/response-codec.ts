@@ -5,21 +5,22 @@
 
 import { union } from '../../../base/bytes/schema.js';
 import type { Details, NokvErrorCode } from '../../../base/errors.js';
-import { KIND_RESPONSE, VERSION_MAX } from '../format.js';
+import { VERSIONS } from '../../../base/features.js';
+import { KIND_RESPONSE } from '../format.js';
 import type { FrameWriter } from '../net/frame-writer.js';
 import { ADMIN_RESULTS } from './admin-codec.js';
 import { BACKUP_RESULTS } from './backup.js';
 import type { Failure, Result, RpcResponse } from './calls.js';
 import { CHANGES_RESULTS } from './changes-codec.js';
-import { withRecordTrailer, writeRecordTrailer } from './cluster-record.js';
+import { RECORD_TRAILER, withRecordTrailer } from './cluster-record.js';
 import { type ExecuteResult, writeExecuteResult } from './execute.js';
 import type { FieldReader } from './field-reader.js';
-import { FOLLOW_RESULTS, withRunsTrailer, writeRunsTrailer } from './follow-codec.js';
+import { FOLLOW_RESULTS } from './follow-codec.js';
 import { BULK_RESULTS } from './ingest-codec.js';
 import { readKvResult, writeKvResult } from './kv-codec.js';
 import type { KvResult } from './kv.js';
 import { PD_RESULTS } from './pd-codec.js';
-import { withSnapshots, writeSnapshots, writeStatusTrailer } from './status-codec.js';
+import { STATUS_TRAILER, STORES_TRAILER } from './status-codec.js';
 import { RESULT_EXECUTE, RESULT_FAILURE } from './tags.js';
 import { readTxnResult, writeTxnResult } from './txn-codec.js';
 import type { TxnResult } from './txn.js';
@@ -46,7 +47,12 @@ const NO_FAILURE: Failure = {
 };
 
 /** `protocol` is the protocol version of the connection. */
-export function writeResponse(writer: FrameWriter, id: number, response: RpcResponse, protocol = VERSION_MAX): void {
+export function writeResponse(
+  writer: FrameWriter,
+  id: number,
+  response: RpcResponse,
+  protocol: number = VERSIONS.wire.newest,
+): void {
   writer.begin(KIND_RESPONSE);
   writer.varint(id);
   writer.u8(OUTCOMES.indexOf(response.outcome));
@@ -55,7 +61,6 @@ export function writeResponse(writer: FrameWriter, id: number, response: RpcResp
   writer.varint(response.term);
   if (response.result === undefined) writeFailure(writer, response.failure ?? NO_FAILURE);
   else writeResult(writer, response.result, protocol);
-  if (response.result?.kind === 'status') writeStatusTrailer(writer, response.result.status, protocol);
   writer.end();
 }
 
@@ -81,20 +86,19 @@ function writeResult(writer: FrameWriter, result: Result, protocol: number): voi
       return;
     case 'prewrite':
     case 'resolve':
-      writeTxnResult(writer, result, protocol);
+      writeTxnResult(writer, result);
       return;
-    case 'survey':
-    case 'history':
+    case 'status':
       RESULTS.write(writer, result);
-      writeRunsTrailer(writer, result, protocol);
+      STATUS_TRAILER.write(writer, result.status, protocol);
       return;
     case 'stores':
       RESULTS.write(writer, result);
-      writeSnapshots(writer, result.snapshots, protocol);
+      STORES_TRAILER.write(writer, result, protocol);
       return;
     case 'record':
       RESULTS.write(writer, result);
-      writeRecordTrailer(writer, result.record, protocol);
+      RECORD_TRAILER.write(writer, result.record, protocol);
       return;
     default:
       RESULTS.write(writer, result);
@@ -147,8 +151,8 @@ function readResult(reader: FieldReader, tag: number): Result {
   if (tag === RESULT_EXECUTE) return { kind: 'execute', output: reader.optional() };
   const result = readKvResult(reader, tag) ?? readTxnResult(reader, tag) ?? RESULTS.readBody(reader, tag);
   if (result === undefined) reader.ok = false;
-  else if (result.kind === 'survey' || result.kind === 'history') return withRunsTrailer(result, reader);
-  else if (result.kind === 'stores') return withSnapshots(result, reader);
+  else if (result.kind === 'status') return { ...result, status: STATUS_TRAILER.read(reader, result.status) };
+  else if (result.kind === 'stores') return STORES_TRAILER.read(reader, result);
   else if (result.kind === 'record') return { ...result, record: withRecordTrailer(result.record, reader) };
   return result ?? { kind: 'write', unmet: -1 };
 }

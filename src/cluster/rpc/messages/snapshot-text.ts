@@ -42,8 +42,3 @@ export function snapshotLine(snapshot: SnapshotStatus): string {
   const { regionId, fromStore, toStore } = snapshot;
   return `region ${regionId} from store ${fromStore} to store ${toStore}: ${snapshotText(snapshot)}`;
 }
-
-/** Describes a copy whose sender reports no progress. `bytes` is the size of the region, or 0 if it is unknown. */
-export function unreportedText(bytes: number): string {
-  return `${bytes === 0 ? '' : `~${formatBytes(bytes)}, `}an older release shows no progress`;
-}

@@ -6,17 +6,11 @@
 
 import { ByteReader } from '../../../base/bytes/byte-reader.js';
 import type { ByteWriter } from '../../../base/bytes/byte-writer.js';
-import { type Codec, int, list, oneOf, optional, struct, text } from '../../../base/bytes/schema.js';
-import {
-  VERSION_OF_ENCRYPTION,
-  VERSION_OF_LOAD,
-  VERSION_OF_SNAPSHOT_STATUS,
-  VERSION_OF_STATUS_TRAILER,
-} from '../format.js';
+import { bool, type Codec, int, list, oneOf, optional, struct, text } from '../../../base/bytes/schema.js';
 import type { StatusResult } from './admin.js';
 import type { Alarm } from './alarms.js';
 import { STORE_ADDRESS } from './common-fields.js';
-import type { ReportCall } from './pd.js';
+import type { ReportCall, StoresReport } from './pd.js';
 import type {
   Member,
   NodeClock,
@@ -28,6 +22,7 @@ import type {
   StoreLoad,
   Traffic,
 } from './status.js';
+import { positionalField, Trailer } from './trailer.js';
 
 /** In these lists, the index is the value on the wire. */
 const MEMBER_ROLES = ['voter', 'learner'] as const;
@@ -42,10 +37,8 @@ const NODE = struct<Omit<NodeStatus, 'regions'>>({
   stores: list(STORE_ADDRESS),
 });
 
-const TRAILER = struct<{ clock: NodeClock | undefined; alarms: readonly Alarm[] | undefined }>({
-  clock: optional(struct<NodeClock>({ wallMs: int, offsetMs: int, timeMs: int })),
-  alarms: optional(list(struct<Alarm>({ kind: text, regionId: int, detail: text, ageMs: int }))),
-});
+const CLOCK = struct<NodeClock>({ wallMs: int, offsetMs: int, timeMs: int });
+const ALARMS = list(struct<Alarm>({ kind: text, regionId: int, detail: text, ageMs: int }));
 
 const SNAPSHOTS = list(
   struct<SnapshotStatus>({
@@ -64,30 +57,52 @@ const SNAPSHOTS = list(
 const BUCKETS = list(int, 64);
 const LOAD = struct<StoreLoad>({ uptimeMs: int, diskBytes: int, reads: BUCKETS, writes: BUCKETS });
 
-/** Ends a message with a list of snapshots, if there is one and the receiver can read it. */
-export function writeSnapshots(
-  writer: ByteWriter,
-  snapshots: readonly SnapshotStatus[] | undefined,
-  protocol: number,
-): void {
-  if (snapshots !== undefined && protocol >= VERSION_OF_SNAPSHOT_STATUS) SNAPSHOTS.write(writer, snapshots);
-}
+type TrailerFields = Pick<NodeStatus, 'clock' | 'alarms' | 'isEncrypted' | 'snapshots' | 'hasGuessedSizes' | 'load'>;
 
-/** Returns `fields` with the list of snapshots that ends the message, if there is one. */
-export function withSnapshots<T extends object>(fields: T, reader: ByteReader): T {
-  return reader.isDone ? fields : { snapshots: SNAPSHOTS.read(reader), ...fields };
-}
+/** A field can follow only if all earlier ones are present, and the message ends as early as possible. */
+const POSITIONAL_TRAILER: Codec<TrailerFields> = {
+  write(writer, { clock, alarms, isEncrypted = false, snapshots, hasGuessedSizes = false, load }) {
+    if (clock === undefined && alarms === undefined && !isEncrypted && snapshots === undefined) return;
+    optional(CLOCK).write(writer, clock);
+    optional(ALARMS).write(writer, alarms);
+    if (isEncrypted || snapshots !== undefined) writer.bool(isEncrypted);
+    if (snapshots === undefined) return;
+    SNAPSHOTS.write(writer, snapshots);
+    if (hasGuessedSizes || load !== undefined) writer.bool(hasGuessedSizes);
+    if (load !== undefined) LOAD.write(writer, load);
+  },
+  read: (reader) => ({
+    ...(reader.bool() && { clock: CLOCK.read(reader) }),
+    ...(reader.bool() && { alarms: ALARMS.read(reader) }),
+    ...(!reader.isDone && reader.bool() && { isEncrypted: true }),
+    ...(!reader.isDone && { snapshots: SNAPSHOTS.read(reader) }),
+    ...(!reader.isDone && reader.bool() && { hasGuessedSizes: true }),
+    ...(!reader.isDone && { load: LOAD.read(reader) }),
+  }),
+};
 
-/**
- * The decoder reads the trailer too, but the encoder leaves it to `writeStatusTrailer`, which knows the protocol
- * version.
- */
+/** Ends each message that has a status. */
+export const STATUS_TRAILER = new Trailer<TrailerFields>(
+  {
+    clock: [1, CLOCK],
+    alarms: [2, ALARMS],
+    isEncrypted: [3, bool],
+    snapshots: [4, SNAPSHOTS],
+    hasGuessedSizes: [5, bool],
+    load: [6, LOAD],
+  },
+  POSITIONAL_TRAILER,
+);
+
+/** Ends PD's list of the stores. */
+export const STORES_TRAILER = new Trailer<Pick<StoresReport, 'snapshots'>>(
+  { snapshots: [1, SNAPSHOTS] },
+  positionalField('snapshots', SNAPSHOTS),
+);
+
 export const STATUS_RESULT: Codec<Omit<StatusResult, 'kind'>> = {
   write: (writer, { status }) => writeStatus(writer, status),
-  read(reader) {
-    const status = { ...NODE.read(reader), regions: reader.list(readRegion) };
-    return { status: withTrailer(status, reader) };
-  },
+  read: (reader) => ({ status: { ...NODE.read(reader), regions: reader.list(readRegion) } }),
 };
 
 /**
@@ -101,8 +116,7 @@ export const REPORT_CALL: Codec<Omit<ReportCall, 'kind'>> = {
   },
   read(reader) {
     const status = { ...NODE.read(reader), regions: new EncodedRegions(reader) };
-    const oldest = reader.read();
-    return { status: withTrailer(status, reader), oldest };
+    return { status, oldest: reader.read() };
   },
 };
 
@@ -111,39 +125,6 @@ function writeStatus(writer: ByteWriter, status: ReportedStatus): void {
   const { regions } = status;
   writer.varint(regions.length);
   for (const region of regions.slice(0, regions.length)) writeRegion(writer, region);
-}
-
-/**
- * Ends a message that carries a status. The fields that protocols 4, 7 and 8 added follow all others, if the receiver
- * can read them.
- */
-export function writeStatusTrailer(
-  writer: ByteWriter,
-  { clock, alarms, isEncrypted, snapshots, hasGuessedSizes, load }: ReportedStatus,
-  protocol: number,
-): void {
-  const saysEncrypted = isEncrypted === true && protocol >= VERSION_OF_ENCRYPTION;
-  const hasSnapshots = snapshots !== undefined && protocol >= VERSION_OF_SNAPSHOT_STATUS;
-  const isEmpty = clock === undefined && alarms === undefined && !saysEncrypted && !hasSnapshots;
-  if (protocol < VERSION_OF_STATUS_TRAILER || isEmpty) return;
-  TRAILER.write(writer, { clock, alarms });
-  if (saysEncrypted || hasSnapshots) writer.bool(saysEncrypted);
-  writeSnapshots(writer, snapshots, protocol);
-  if (!hasSnapshots) return;
-  const hasLoad = load !== undefined && protocol >= VERSION_OF_LOAD;
-  if (hasLoad || hasGuessedSizes === true) writer.bool(hasGuessedSizes === true);
-  if (hasLoad) LOAD.write(writer, load);
-}
-
-/** Returns the status with the fields of the trailer that ends the message, if there is one. */
-function withTrailer<T extends ReportedStatus>(status: T, reader: ByteReader): T {
-  if (reader.isDone) return status;
-  const { clock, alarms } = TRAILER.read(reader);
-  const encryption = !reader.isDone && reader.bool() ? { isEncrypted: true } : {};
-  const known = { ...status, ...(clock && { clock }), ...(alarms && { alarms }), ...encryption };
-  const whole = withSnapshots(known, reader);
-  const sized = !reader.isDone && reader.bool() ? { hasGuessedSizes: true, ...whole } : whole;
-  return reader.isDone ? sized : { load: LOAD.read(reader), ...sized };
 }
 
 function writeRegion(writer: ByteWriter, region: RegionStatus): void {

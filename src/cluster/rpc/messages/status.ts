@@ -201,14 +201,14 @@ export interface NodeStatus {
   readonly stores: readonly StoreAddress[];
   /** The replicas on this node. */
   readonly regions: readonly RegionStatus[];
-  /** The node's wall time and cluster time. Absent for PD and for stores of older releases. */
+  /** The node's wall time and cluster time. Absent for PD. */
   readonly clock?: NodeClock | undefined;
-  /** The faults that the node has noticed about itself. Absent for nodes of older releases. */
+  /** The faults that the node has noticed about itself. */
   readonly alarms?: readonly Alarm[] | undefined;
   /** True if the workdir of the node is encrypted, and absent otherwise. */
   readonly isEncrypted?: boolean | undefined;
   /**
-   * The Raft snapshots that the store sends or has to send. Absent for nodes of older releases.
+   * The Raft snapshots that the store sends or has to send.
    * @internal
    */
   readonly snapshots?: readonly SnapshotStatus[] | undefined;
@@ -219,7 +219,7 @@ export interface NodeStatus {
    */
   readonly hasGuessedSizes?: boolean | undefined;
   /**
-   * Present only in a report to PD, and absent in those of older releases.
+   * Present only in a report to PD.
    * @internal
    */
   readonly load?: StoreLoad | undefined;

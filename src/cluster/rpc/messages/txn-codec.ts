@@ -25,8 +25,6 @@ const WIRE_STATES = [
   ...TRANSACTION_STATES.map((state) => ({ state })),
   ...PARTIAL_STATES.map((state) => ({ state, hasMore: true })),
 ];
-/** An older client does not learn that locks remain. Readers and the lock janitor resolve them. */
-const VERSION_OF_PARTIAL_STATES = 4;
 
 export function writeTxnCall(writer: FrameWriter, call: TxnCall): void {
   switch (call.kind) {
@@ -97,7 +95,7 @@ export function readTxnCall(reader: FieldReader, tag: number): TxnCall | undefin
   }
 }
 
-export function writeTxnResult(writer: FrameWriter, result: TxnResult, protocol: number): void {
+export function writeTxnResult(writer: FrameWriter, result: TxnResult): void {
   switch (result.kind) {
     case 'prewrite':
       writer.u8(RESULT_LOCK);
@@ -106,15 +104,13 @@ export function writeTxnResult(writer: FrameWriter, result: TxnResult, protocol:
       return;
     case 'resolve':
       writer.u8(RESULT_SETTLE);
-      writer.u8(stateCodeOf(result, protocol));
+      writer.u8(stateCodeOf(result));
       writer.varint(result.commitTs);
   }
 }
 
-function stateCodeOf({ state, hasMore }: TxnStatusResult, protocol: number): number {
-  if (state === 'open' || hasMore !== true || protocol < VERSION_OF_PARTIAL_STATES) {
-    return TRANSACTION_STATES.indexOf(state);
-  }
+function stateCodeOf({ state, hasMore }: TxnStatusResult): number {
+  if (state === 'open' || hasMore !== true) return TRANSACTION_STATES.indexOf(state);
   return TRANSACTION_STATES.length + PARTIAL_STATES.indexOf(state);
 }
 

@@ -9,7 +9,7 @@ import type { Login } from '../../../base/auth/login.js';
 import { clientProof, hashesOf, isSameKey, serverProof } from '../../../base/auth/scram.js';
 import type { ClientTls, Env, SharedSecret } from '../../../base/env.js';
 import { NokvError } from '../../../base/errors.js';
-import { KIND_ACCEPTED, KIND_CHALLENGE, KIND_PROOF, protocolViolation, VERSION_OF_USERS } from '../format.js';
+import { KIND_ACCEPTED, KIND_CHALLENGE, KIND_PROOF, protocolViolation } from '../format.js';
 import type { FieldReader } from '../messages/field-reader.js';
 import type { Channel } from './channel.js';
 import {
@@ -52,13 +52,11 @@ export class CallerLogin {
    * Answers the welcome. Returns true if the node needs no login. @throws NokvError NOKV_REFUSED if the credentials do
    * not fit the node
    */
-  begin({ needsProof, version }: Welcome, { tls, secret, login }: CallerCredentials, isNode: boolean): boolean {
-    const hasLogins = version >= VERSION_OF_USERS;
+  begin({ needsProof }: Welcome, { tls, secret, login }: CallerCredentials, isNode: boolean): boolean {
     if (login !== undefined) {
       if (!needsProof) {
         throw refused('the node has no secret, and so no users', 'Check the address, or omit the user');
       }
-      if (!hasLogins) throw refused('the node is too old for users', 'Upgrade nokv on that node');
       this.#logIn(login);
     } else if (secret !== undefined) {
       const hint = 'Check the address; configure the secret on both sides or on neither';
@@ -67,7 +65,7 @@ export class CallerLogin {
     } else if (needsProof) {
       const hint = 'Give the secret of the cluster, or a user and its password';
       // A certificate can log in a client, but never a store or a PD member.
-      if (isNode || tls?.cert === undefined || !hasLogins) throw refused('the node asks for a secret', hint);
+      if (isNode || tls?.cert === undefined) throw refused('the node asks for a secret', hint);
       this.#logIn(undefined);
     }
     return !needsProof;

@@ -6,6 +6,7 @@
 
 import type { Env, ListenAddress, Timer } from '../../../base/env.js';
 import { IoError, NokvError } from '../../../base/errors.js';
+import { VERSIONS } from '../../../base/features.js';
 import {
   FRAME_BYTES_MAX_RESPONSE,
   KIND_CATALOG,
@@ -19,8 +20,6 @@ import {
   OPENING_MS_MAX,
   PING_IDLE_MS,
   PING_MS,
-  VERSION_MAX,
-  VERSION_MIN,
 } from '../format.js';
 import type { ClusterRecord, RecordHolder } from '../messages/cluster-record.js';
 import type { FieldReader } from '../messages/field-reader.js';
@@ -28,6 +27,7 @@ import { type CallerCredentials, CallerLogin, refused } from './caller-login.js'
 import { Channel, type ChannelHost } from './channel.js';
 import type { FrameWriter } from './frame-writer.js';
 import { helloFrame, messageIn, messageOf, readRefusal, readWelcome, type Welcome } from './handshake.js';
+import { explainRefusal } from './protocol-version.js';
 import { NO_HOLDER, RecordExchange } from './record-exchange.js';
 import type { TurnOutbox } from './turn-outbox.js';
 
@@ -198,7 +198,6 @@ export class Caller implements ChannelHost {
       this.#records?.receiveCatalog(fields);
       return;
     }
-    this.#records?.receiveOther();
     if (kind !== KIND_PONG) {
       this.#host.receive(kind, fields);
       return;
@@ -215,7 +214,7 @@ export class Caller implements ChannelHost {
   }
 
   #open(kind: number, fields: FieldReader): void {
-    if (kind === KIND_REFUSAL) throw readRefusal(fields);
+    if (kind === KIND_REFUSAL) throw explainRefusal(readRefusal(fields));
     if (this.#login === undefined) {
       if (kind !== KIND_WELCOME) throw protocolViolation('no greeting');
       const greeting = { hello: this.#hello, welcome: messageIn(fields) };
@@ -267,7 +266,7 @@ export class Caller implements ChannelHost {
 
   #check({ version, clusterId, storeId }: Welcome): void {
     const { clusterId: wanted, wantedStoreId } = this.#identity;
-    if (version < VERSION_MIN || version > VERSION_MAX) throw protocolViolation('an unknown version');
+    if (version < VERSIONS.wire.oldest || version > VERSIONS.wire.newest) throw protocolViolation('an unknown version');
     if (wanted !== '' && clusterId !== wanted) {
       throw refused(`the node belongs to cluster ${clusterId}`, 'Check the address');
     }

@@ -10,6 +10,7 @@ import { equalBytes } from '../../../base/bytes/bytes.js';
 import { bool, bytes, checked, clock, type Codec, int, struct, text } from '../../../base/bytes/schema.js';
 import type { Random, SharedSecret } from '../../../base/env.js';
 import { NokvError, type NokvErrorCode } from '../../../base/errors.js';
+import { VERSIONS } from '../../../base/features.js';
 import {
   FRAME_HEADER_BYTES,
   KIND_ACCEPTED,
@@ -24,17 +25,8 @@ import {
   NONCE_BYTES,
   protocolViolation,
   PROOF_BYTES,
-  VERSION_MAX,
-  VERSION_MIN,
-  VERSION_OF_CLUSTER_RECORD,
 } from '../format.js';
-import {
-  CLUSTER_RECORD,
-  type ClusterRecord,
-  LEGACY_RECORD,
-  withRecordTrailer,
-  writeRecordTrailer,
-} from '../messages/cluster-record.js';
+import { CLUSTER_RECORD, type ClusterRecord, RECORD_TRAILER, withRecordTrailer } from '../messages/cluster-record.js';
 import type { FieldReader } from '../messages/field-reader.js';
 import { FrameWriter } from './frame-writer.js';
 
@@ -60,7 +52,7 @@ export interface Welcome {
   readonly storeId: number;
   readonly clockMs: number;
   readonly needsProof: boolean;
-  /** The node's cluster record when the connection opened. An older protocol version implies LEGACY_RECORD. */
+  /** The node's cluster record when the connection opened. */
   readonly record: ClusterRecord;
 }
 
@@ -88,7 +80,7 @@ const HELLO = struct<Hello>({
   wantedStoreId: int,
   address: text,
 });
-/** A nonce follows these fields, and then the record if the version has one. */
+/** A nonce follows these fields, and then the record. */
 const WELCOME = struct<Omit<Welcome, 'record'>>({
   version: int,
   clusterId: text,
@@ -135,7 +127,7 @@ const nonceOf = (random: Random): Uint8Array => randomBytes(random, NONCE_BYTES)
 export function helloFrame(hello: Omit<Hello, 'versionMin' | 'versionMax'>, random: Random) {
   return frameOf(KIND_HELLO, (writer) => {
     writer.raw(MAGIC);
-    HELLO.write(writer, { ...hello, versionMin: VERSION_MIN, versionMax: VERSION_MAX });
+    HELLO.write(writer, { ...hello, versionMin: VERSIONS.wire.oldest, versionMax: VERSIONS.wire.newest });
     writer.raw(nonceOf(random));
   });
 }
@@ -153,18 +145,17 @@ export function welcomeFrame(welcome: Welcome, random: Random): Uint8Array {
   return frameOf(KIND_WELCOME, (writer) => {
     WELCOME.write(writer, welcome);
     writer.raw(nonceOf(random));
-    if (welcome.version >= VERSION_OF_CLUSTER_RECORD) CLUSTER_RECORD.write(writer, welcome.record);
-    writeRecordTrailer(writer, welcome.record, welcome.version);
+    CLUSTER_RECORD.write(writer, welcome.record);
+    RECORD_TRAILER.write(writer, welcome.record, welcome.version);
   });
 }
 
+/** Also sets the protocol version of `fields`, for this message and all later ones. */
 export function readWelcome(fields: FieldReader): Welcome {
   const welcome = WELCOME.read(fields);
   fields.raw(NONCE_BYTES);
-  const record =
-    welcome.version >= VERSION_OF_CLUSTER_RECORD
-      ? withRecordTrailer(CLUSTER_RECORD.read(fields), fields)
-      : LEGACY_RECORD;
+  fields.protocol = welcome.version;
+  const record = withRecordTrailer(CLUSTER_RECORD.read(fields), fields);
   fields.finish();
   return { ...welcome, record };
 }

@@ -111,10 +111,6 @@ export class PeerTransport implements Transport {
     return this.#links.get(toStore)?.roundTripMs ?? Infinity;
   }
 
-  versionOf(toStore: number): number | undefined {
-    return this.#links.get(toStore)?.version;
-  }
-
   /** The object `transport` of the stats. */
   stats(): object {
     const links = [...this.#links.values()];
@@ -139,7 +135,7 @@ class PeerLink implements CallerHost {
   /** How many connections have been opened. */
   connections = 0;
   /** The protocol version of the most recent connection. */
-  version: number | undefined = undefined;
+  #protocol = 0;
   readonly #link: ReconnectingLink<Caller>;
   /** The address to try next, followed by at most one previous address of the store. */
   #addresses: readonly ListenAddress[];
@@ -168,7 +164,7 @@ class PeerLink implements CallerHost {
       onOpen: (caller) => {
         this.connections++;
         counters.connections_opened++;
-        this.version = caller.node.version;
+        this.#protocol = caller.node.version;
       },
       onFailure: (_, wasOpen) => {
         counters.connection_failures++;
@@ -222,7 +218,7 @@ class PeerLink implements CallerHost {
       return;
     }
     this.#counters.messages_sent += notes.length;
-    for (const message of notes) writePeerMessage(writer, message);
+    for (const message of notes) writePeerMessage(writer, message, this.#protocol);
   }
 
   receive(): void {

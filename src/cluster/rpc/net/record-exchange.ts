@@ -3,16 +3,16 @@
  * (docs/internals/formats/rpc.md).
  */
 
-import { type EncodedCatalog, NO_CATALOG, NO_USERS, peekCatalog } from '../../../base/auth/catalog-codec.js';
-import { KIND_CATALOG, KIND_RECORD, protocolViolation, VERSION_OF_CLUSTER_RECORD } from '../format.js';
+import { type EncodedCatalog, peekCatalog } from '../../../base/auth/catalog-codec.js';
+import { KIND_CATALOG, KIND_RECORD, protocolViolation } from '../format.js';
 import {
   BLANK_RECORD,
   CLUSTER_RECORD,
   type ClusterRecord,
+  RECORD_TRAILER,
   type RecordHolder,
   type Remote,
   withRecordTrailer,
-  writeRecordTrailer,
 } from '../messages/cluster-record.js';
 import type { FieldReader } from '../messages/field-reader.js';
 import type { FrameWriter } from './frame-writer.js';
@@ -32,7 +32,7 @@ export class RecordExchange {
   constructor(holder: RecordHolder, remote: Remote, isNode: boolean, sent?: ClusterRecord) {
     this.remote = remote;
     this.#holder = holder;
-    this.#sends = isNode && remote.protocol >= VERSION_OF_CLUSTER_RECORD;
+    this.#sends = isNode;
     this.#sent = sent;
   }
 
@@ -55,7 +55,7 @@ export class RecordExchange {
       this.#sent = this.#holder.record;
       writer.begin(KIND_RECORD);
       CLUSTER_RECORD.write(writer, this.#sent);
-      writeRecordTrailer(writer, this.#sent, this.remote.protocol);
+      RECORD_TRAILER.write(writer, this.#sent, this.remote.protocol);
       writer.end();
     }
     const catalog = this.#dueCatalog;
@@ -77,23 +77,8 @@ export class RecordExchange {
     this.check();
   }
 
-  /**
-   * Call this for each message that is neither a record nor a catalog. A node sends its catalog, or the notice that it
-   * does not know the catalog, before any such message. Only a node without a secret, or a node of an earlier release
-   * that has no users, sends neither.
-   * @throws as `receive`
-   */
-  receiveOther(): void {
-    if (this.remote.storeId === 0 || this.remote.catalog !== undefined) return;
-    this.remote = { ...this.remote, catalog: NO_USERS };
-    if (this.#holder.catalog === NO_CATALOG) this.check();
-  }
-
   /** Reads a record message. @throws NokvError NOKV_REFUSED to close the connection */
   receive(fields: FieldReader): void {
-    if (this.remote.protocol < VERSION_OF_CLUSTER_RECORD) {
-      throw protocolViolation('a message of an unknown kind');
-    }
     const record = withRecordTrailer(CLUSTER_RECORD.read(fields), fields);
     fields.finish();
     this.remote = { ...this.remote, record };

@@ -2,14 +2,14 @@
  * The server side of a connection. It authenticates the caller, passes requests and peer messages to the StoreService,
  * and sends the responses. Its states are hello, login (only with a secret), open and closed.
  *
- * A caller with store id 0 is a client; any other caller is a node. A node whose protocol has cluster records (the
- * identity and version of its cluster, see ../messages/cluster-record.ts) must send its record first once the
- * connection is open.
+ * A caller with store id 0 is a client; any other caller is a node. A node must send its cluster record (the identity
+ * and version of its cluster, see ../messages/cluster-record.ts) first once the connection is open.
  */
 
 import type { Session } from '../../../base/auth/authenticator.js';
 import type { Connection, Env, SharedSecret } from '../../../base/env.js';
 import { NokvError } from '../../../base/errors.js';
+import { VERSIONS } from '../../../base/features.js';
 import { MIB } from '../../../base/limits.js';
 import type { ThrottledLog } from '../../../base/throttled-log.js';
 import { TransientMap } from '../../../base/transient-map.js';
@@ -25,18 +25,9 @@ import {
   KIND_REQUEST,
   protocolViolation,
   OPENING_MS_MAX,
-  VERSION_MAX,
-  VERSION_MIN,
-  VERSION_OF_CLUSTER_RECORD,
 } from '../format.js';
 import type { Call, Failure, Request, ResponseRoom, RpcResponse } from '../messages/calls.js';
-import {
-  BLANK_RECORD,
-  checkRemote,
-  type ClusterRecord,
-  LEGACY_RECORD,
-  type Remote,
-} from '../messages/cluster-record.js';
+import { BLANK_RECORD, type ClusterRecord } from '../messages/cluster-record.js';
 import type { FieldReader } from '../messages/field-reader.js';
 import { readPeerMessage } from '../messages/peer-codec.js';
 import type { PeerMessage } from '../messages/peer.js';
@@ -48,6 +39,7 @@ import type { Admission, Permit } from './admission.js';
 import { Channel, type ChannelHost } from './channel.js';
 import type { FrameWriter } from './frame-writer.js';
 import { type Hello, messageIn, messageOf, readHello, refusalFrame, welcomeFrame } from './handshake.js';
+import { versionRefusal } from './protocol-version.js';
 import { NO_HOLDER, RecordExchange } from './record-exchange.js';
 import type { RequestTimes } from './request-times.js';
 import { ServedLogin } from './served-login.js';
@@ -155,7 +147,6 @@ export class ServedConnection implements ChannelHost {
       this.#records?.receiveCatalog(fields);
       return;
     }
-    this.#records?.receiveOther();
     const message = readPeerMessage(kind, fields);
     if (message !== undefined) {
       if (this.#caller.storeId === 0) throw protocolViolation('a peer message from a client');
@@ -211,10 +202,11 @@ export class ServedConnection implements ChannelHost {
     const hello = readHello(fields);
     if (this.#isRefused(hello)) return;
     const { env, service, storeId, secret, access } = this.#state;
+    fields.protocol = protocolOf(hello);
     this.#welcomed = (service.records ?? NO_HOLDER).record;
     const welcome = welcomeFrame(
       {
-        version: Math.min(hello.versionMax, VERSION_MAX),
+        version: fields.protocol,
         clusterId: service.clusterId,
         storeId,
         clockMs: env.clock.monotonicMs(),
@@ -257,9 +249,9 @@ export class ServedConnection implements ChannelHost {
   #isRefused(hello: Hello): boolean {
     const { service, storeId, clients, connectionsMax } = this.#state;
     const { clusterId } = service;
-    if (hello.versionMin > VERSION_MAX || hello.versionMax < VERSION_MIN) {
-      const known = `${VERSION_MIN} to ${VERSION_MAX}`;
-      this.#refuse('NOKV_REFUSED', `protocol versions ${known} only`, 'Use the nokv of the nodes');
+    const mismatch = versionRefusal(hello.versionMin, hello.versionMax);
+    if (mismatch !== undefined) {
+      this.channel.closeWith(refusalFrame(mismatch), mismatch);
     } else if (hello.clusterId !== '' && hello.clusterId !== clusterId) {
       const hint = 'Check the address: it belongs to another cluster';
       this.#refuse('NOKV_REFUSED', `a node of cluster ${clusterId}`, hint);
@@ -272,23 +264,9 @@ export class ServedConnection implements ChannelHost {
     } else if (hello.storeId === 0 && clients >= connectionsMax) {
       this.#refuse('NOKV_BUSY', 'too many connections', 'Close some, or ask another node');
     } else {
-      return hello.storeId !== 0 && this.#isTooOld(hello);
+      return false;
     }
     return true;
-  }
-
-  /** An older node cannot check the cluster version itself, so the refusal tells it why. */
-  #isTooOld(hello: Hello): boolean {
-    // A newer node is checked after the welcome, from whose record a banned store learns of its ban.
-    if (hello.versionMax >= VERSION_OF_CLUSTER_RECORD) return false;
-    try {
-      checkRemote((this.#state.service.records ?? NO_HOLDER).record, remoteOf(hello));
-      return false;
-    } catch (error) {
-      if (!(error instanceof NokvError)) throw error;
-      this.channel.closeWith(refusalFrame(error), error);
-      return true;
-    }
   }
 
   #refuse(code: 'NOKV_REFUSED' | 'NOKV_BUSY', reason: string, hint: string): void {
@@ -303,16 +281,14 @@ export class ServedConnection implements ChannelHost {
     else this.#state.stores++;
     this.channel.allow(FRAME_BYTES_MAX_CALL);
     const { records = NO_HOLDER } = this.#state.service;
-    const remote = remoteOf(hello);
+    const remote = { storeId: hello.storeId, protocol: protocolOf(hello), record: BLANK_RECORD };
     this.#records = new RecordExchange(records, remote, true, this.#welcomed);
-    if (hello.storeId !== 0 && remote.protocol >= VERSION_OF_CLUSTER_RECORD) return;
-    this.#records.check();
-    this.#admit(hello);
+    this.#isAdmitted = hello.storeId === 0;
   }
 
   #admit({ storeId, address }: Hello): void {
     this.#isAdmitted = true;
-    if (storeId !== 0) this.#state.service.onStoreConnected(storeId, address, this.#records?.remote);
+    this.#state.service.onStoreConnected(storeId, address, this.#records?.remote);
   }
 
   /** The local record may have changed. Checks the caller against it again, and sends it to the caller. */
@@ -472,12 +448,8 @@ export class ServedConnection implements ChannelHost {
   }
 }
 
-/** The caller as its hello shows it, before it has sent a cluster record. */
-function remoteOf({ storeId, versionMax }: Hello): Remote {
-  const protocol = Math.min(versionMax, VERSION_MAX);
-  const record = protocol < VERSION_OF_CLUSTER_RECORD ? LEGACY_RECORD : BLANK_RECORD;
-  return { storeId, protocol, record };
-}
+/** The newest protocol version that both sides speak. */
+const protocolOf = ({ versionMax }: Hello): number => Math.min(versionMax, VERSIONS.wire.newest);
 
 /**
  * Gives a read the room for its response, and caps its page size, so that one response cannot exhaust the memory. The

@@ -9,7 +9,7 @@ import { sourceOf } from '../../../base/auth/login-throttle.js';
 import { isSameKey } from '../../../base/auth/scram.js';
 import type { Clock, SharedSecret } from '../../../base/env.js';
 import { NokvError } from '../../../base/errors.js';
-import { KIND_LOGIN, KIND_PROOF, protocolViolation, VERSION_OF_USERS } from '../format.js';
+import { KIND_LOGIN, KIND_PROOF, protocolViolation } from '../format.js';
 import type { FieldReader } from '../messages/field-reader.js';
 import type { Channel } from './channel.js';
 import {
@@ -52,8 +52,7 @@ export class ServedLogin {
 
   /** @throws NokvError NOKV_REFUSED for a message out of turn */
   receive(kind: number, fields: FieldReader): void {
-    const { storeId, versionMax } = this.#host.hello;
-    const mayLogIn = storeId === 0 && versionMax >= VERSION_OF_USERS && !this.#challenged;
+    const mayLogIn = this.#host.hello.storeId === 0 && !this.#challenged;
     if (this.#isComplete || (kind !== KIND_PROOF && !(kind === KIND_LOGIN && mayLogIn))) {
       throw protocolViolation('a message before the connection is open');
     }

@@ -10,14 +10,6 @@ import { hasCode, NokvError } from '../../../base/errors.js';
 import { backoffMs } from '../../../base/time/backoff.js';
 import { Poller } from '../../../base/time/poll.js';
 import { addressOf, isWildcard } from '../../../cluster/rpc/address.js';
-import {
-  VERSION_OF_CLOCKS,
-  VERSION_OF_CLUSTER_RECORD,
-  VERSION_OF_COMPACTION,
-  VERSION_OF_FOLLOWERS,
-  VERSION_OF_RELAYED_VIEWS,
-  VERSION_OF_USERS,
-} from '../../../cluster/rpc/format.js';
 import type { JoinCall } from '../../../cluster/rpc/messages/admin.js';
 import type { Call, Failure, Request, Result, RpcResponse } from '../../../cluster/rpc/messages/calls.js';
 import { ClientRecord, type RecordHolder } from '../../../cluster/rpc/messages/cluster-record.js';
@@ -33,17 +25,6 @@ const REQUEST_TIMEOUT_MS = 3000;
 const RETRY_MS_MIN = 50;
 const RETRY_MS_MAX = 500;
 const STATUS = { kind: 'status' } as const;
-
-/** The first protocol version in which a node understands these calls. */
-const MIN_PROTOCOL: Partial<Record<Call['kind'], number>> = {
-  view: VERSION_OF_RELAYED_VIEWS,
-  record: VERSION_OF_CLUSTER_RECORD,
-  survey: VERSION_OF_FOLLOWERS,
-  recover: VERSION_OF_CLUSTER_RECORD,
-  access: VERSION_OF_USERS,
-  'realign-time': VERSION_OF_CLOCKS,
-  compact: VERSION_OF_COMPACTION,
-};
 
 export interface AdminCredentials extends Credentials {
   /** The cluster secret, as a node holds it. Ignored if `secret` is set. */
@@ -118,7 +99,6 @@ export class AdminSession {
   /**
    * Sends a request to one node and returns its response, which may be a refusal.
    * @throws IoError if the node is unreachable; NokvError NOKV_TIMEOUT; NOKV_REFUSED if it is the wrong node or too old
-   * for the call
    */
   async send(address: string, call: Call, options: RequestOptions = {}): Promise<RpcResponse> {
     const { regionId = 0, rangeVersion = 0, term = 0, timeoutMs = REQUEST_TIMEOUT_MS } = options;
@@ -135,7 +115,6 @@ export class AdminSession {
       else if (!this.#published.isBehindMapping || !(await this.#findPublished(address))) throw error;
       return this.send(address, call, options);
     }
-    checkProtocol(address, connection, call);
     const sentMs = this.env.clock.monotonicMs();
     try {
       return await this.#roundTrip(address, connection, request);
@@ -306,15 +285,6 @@ export function isStaleRoute(error: unknown): boolean {
 /** True for a refusal that usually ends by itself. The request had no effect, so every operation may repeat it. */
 export function isTemporaryRefusal(error: unknown): boolean {
   return isStaleRoute(error) || hasCode(error, 'NOKV_BUSY');
-}
-
-/** @throws NokvError NOKV_REFUSED, with the node's version in `details.protocol` */
-function checkProtocol(address: string, { caller }: ClientConnection, call: Call): void {
-  if (caller.node.version >= (MIN_PROTOCOL[call.kind] ?? 0)) return;
-  throw new NokvError('NOKV_REFUSED', `Cannot send this request to ${address}: its version is too old`, {
-    hint: 'Upgrade that node to this release first; see docs/operations/upgrading.md',
-    details: { protocol: caller.node.version },
-  });
 }
 
 /** True for the read-only requests that operations send repeatedly while they wait. */

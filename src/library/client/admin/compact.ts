@@ -30,8 +30,7 @@ export interface CompactOptions {
 }
 
 export interface StoreOutcome extends StoreAddress {
-  /** `skipped` is a store of an earlier release. */
-  readonly state: 'compacted' | 'skipped' | 'failed';
+  readonly state: 'compacted' | 'failed';
   /**
    * Set if the store has reached the end of its run. It has then failed only if it has left out work for lack of space.
    */
@@ -107,7 +106,7 @@ class ClusterCompaction {
   async #compact(store: StoreAddress, returnMs: number): Promise<CompactResult> {
     const { range = { start: undefined, end: undefined }, onProgress } = this.#options;
     const runId = this.#runId;
-    // This finds a store that is down or too old before the statuses are fetched.
+    // This finds a store that is down before the statuses are fetched.
     await this.#send(store, { step: 'poll', runId }, returnMs);
     let beforeBytes: number | undefined;
     for (let starts = 0; starts < STARTS_MAX; starts++) {
@@ -175,8 +174,7 @@ function endingOfResult({ storeId }: StoreAddress, result: CompactResult): Endin
 
 function endingOfError(error: unknown): Ending {
   if (!(error instanceof NokvError)) throw error;
-  const isOld = error.code === 'NOKV_REFUSED' && error.details['protocol'] !== undefined;
-  return isOld ? { state: 'skipped' } : { state: 'failed', error };
+  return { state: 'failed', error };
 }
 
 /**

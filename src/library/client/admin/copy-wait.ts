@@ -2,13 +2,12 @@
  * Follows a new replica from the statuses of the stores, while it receives its Raft snapshot and catches up.
  *
  * The copy has stalled when it has not advanced for STALL_MS, and a known fault has lasted that long. Without a fault
- * it gets a further allowance by its size, because some phases have no byte count, and stores of older releases report
- * none at all.
+ * it gets a further allowance by its size, because some phases have no byte count.
  */
 
 import type { Clock } from '../../../base/env.js';
 import { formatCountOf, formatDuration } from '../../../base/text/units.js';
-import { snapshotText, unreportedText } from '../../../cluster/rpc/messages/snapshot-text.js';
+import { snapshotText } from '../../../cluster/rpc/messages/snapshot-text.js';
 import type { SnapshotStatus } from '../../../cluster/rpc/messages/status.js';
 import { allowanceMsOf, findSnapshot, SnapshotWatch } from '../../../cluster/rpc/snapshot-watch.js';
 import { type ClusterStatus, type ObservedReplica, snapshotsOf } from './cluster-status.js';
@@ -80,7 +79,7 @@ export class CopyWait {
       this.#text = snapshotText(own);
       this.#allowanceMs = allowanceMsOf(own.totalBytes);
     } else if (leader !== undefined) {
-      isAdvancing = this.#observeLeader(cluster, leader, all);
+      isAdvancing = this.#observeLeader(leader, all);
     }
     this.#fault = isAdvancing ? '' : this.#faultOf(cluster, leader, own);
     const nowMs = this.#clock.monotonicMs();
@@ -89,12 +88,11 @@ export class CopyWait {
   }
 
   /** Handles the times before and after a reported snapshot. Returns true if the replica has advanced. */
-  #observeLeader(cluster: ClusterStatus, leader: ObservedReplica, all: readonly SnapshotStatus[]): boolean {
+  #observeLeader(leader: ObservedReplica, all: readonly SnapshotStatus[]): boolean {
     const { progress, committed, bytes } = leader.status;
     const match = progress.find(({ storeId }) => storeId === this.#storeId)?.match ?? 0;
     if (match === 0) {
-      const isReported = reportsSnapshots(cluster, leader);
-      this.#text = isReported ? 'waiting for the leader to send it' : unreportedText(bytes);
+      this.#text = 'waiting for the leader to send it';
       this.#allowanceMs = allowanceMsOf(bytes);
       // A busy store lists only the first of its snapshots.
       const isQueued = all.some((one) => one.fromStore === leader.storeId && one.bytesPerSecond > 0);
@@ -122,13 +120,9 @@ export class CopyWait {
     if (problem !== '') return `${store}: ${problem}`;
     if (own !== undefined && own.problem !== '') return `store ${own.fromStore} cannot send it: ${own.problem}`;
     if (this.#watch.isLooping) return 'it starts over again and again';
-    const isCutOff = reportsSnapshots(cluster, leader) && !isAnswering(leader, this.#storeId);
-    return isCutOff ? `${store} does not answer the leader, store ${leader.storeId}` : '';
+    return isAnswering(leader, this.#storeId) ? '' : `${store} does not answer the leader, store ${leader.storeId}`;
   }
 }
-
-const reportsSnapshots = ({ nodes }: ClusterStatus, { node }: ObservedReplica): boolean =>
-  nodes.get(node)?.snapshots !== undefined;
 
 const isAnswering = ({ status }: ObservedReplica, storeId: number): boolean =>
   status.progress.some((one) => one.storeId === storeId && one.isActive);

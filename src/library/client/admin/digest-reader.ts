@@ -11,8 +11,6 @@ import { timestampOf } from '../../../base/time/timestamp.js';
 import type { Call, RpcResponse } from '../../../cluster/rpc/messages/calls.js';
 import type { ReadSnapshot } from '../../../cluster/rpc/messages/kv.js';
 import type { NodeStatus, RegionStatus } from '../../../cluster/rpc/messages/status.js';
-import { NO_ROWS } from '../../../engine/digest/row-digest.js';
-import { COLLECTION_FAMILIES } from '../../../engine/key.js';
 import type { RequestOptions } from './admin-session.js';
 import { ClusterStatus, type ObservedReplica } from './cluster-status.js';
 import type { PageReader } from './compare-replicas.js';
@@ -210,8 +208,6 @@ export class DigestReader {
       await this.#mustBeMember(storeId, region, STATUS_AGE_MS_MAX);
     }
     const { code, message, hint } = response?.failure ?? NO_ANSWER;
-    // A store of release 880dfc0 refuses the families that it does not know. It has no rows in them.
-    if (code === 'NOKV_INVALID' && COLLECTION_FAMILIES.includes(family)) return { totals: NO_ROWS, next: undefined };
     // A store that has never answered fails in each of its regions at once, so those regions share the statuses.
     await this.#mustBeMember(storeId, region, this.#reachable.has(node) ? 0 : STATUS_AGE_MS_MAX);
     throw new NokvError(code, message, { hint });

@@ -29,15 +29,7 @@ import { containsKey } from '../../../base/key-range.js';
 import { MIB } from '../../../base/limits.js';
 import { causeClause } from '../../../base/text/one-statement.js';
 import { backoffMs, withJitter } from '../../../base/time/backoff.js';
-import {
-  VERSION_OF_CHANGES,
-  VERSION_OF_ESTIMATES,
-  VERSION_OF_INGEST,
-  VERSION_OF_UPDATES,
-} from '../../../cluster/rpc/format.js';
 import type { Call, Failure, Result, RpcResponse } from '../../../cluster/rpc/messages/calls.js';
-import { isBulkCall } from '../../../cluster/rpc/messages/ingest.js';
-import { usesUpdates } from '../../../cluster/rpc/messages/kv.js';
 import type { ClientConnection } from '../../../cluster/rpc/net/client-connection.js';
 import { isKeepAlive } from '../../../cluster/rpc/request-cost.js';
 import { Refusals } from './backlog.js';
@@ -232,7 +224,7 @@ export class CallQueue implements PendingCallHost {
    * has had no effect.
    */
   #send(pending: PendingCall, connection: ClientConnection | undefined): void {
-    const refusal = connection === undefined ? this.#replaced(pending.call) : tooOld(connection, pending.call);
+    const refusal = connection === undefined ? this.#replaced(pending.call) : undefined;
     if (refusal !== undefined) {
       this.#refuse(pending, refusal);
     } else if (connection === undefined) {
@@ -470,40 +462,6 @@ function firstKeyOf(call: Call): Uint8Array | undefined {
 
 function outcomeOf({ context }: PendingCall): Outcome {
   return context.number > 0 && context.isInDoubt ? 'unknown' : 'none';
-}
-
-/** The calls that were added in later protocol versions, which older nodes do not support. */
-const LATER_CALLS = {
-  changes: { since: VERSION_OF_CHANGES, name: 'watch', ability: 'report changes' },
-  estimate: { since: VERSION_OF_ESTIMATES, name: 'estimate', ability: 'estimate ranges' },
-  ingest: { since: VERSION_OF_INGEST, name: 'ingest', ability: 'ingest tables' },
-  update: {
-    since: VERSION_OF_UPDATES,
-    name: 'write',
-    ability: 'serve add, min, max, keepExpiry or ifVersion',
-  },
-  versions: { since: VERSION_OF_UPDATES, name: 'get', ability: 'report the versions of rows' },
-};
-
-function laterCallOf(call: Call): keyof typeof LATER_CALLS | undefined {
-  if (isBulkCall(call)) return 'ingest';
-  if (call.kind === 'write' || call.kind === 'prewrite') return usesUpdates(call) ? 'update' : undefined;
-  if (call.kind === 'get') return call.withVersions === true ? 'versions' : undefined;
-  return call.kind === 'changes' || call.kind === 'estimate' ? call.kind : undefined;
-}
-
-/** Returns an error if the node's protocol version lacks this call, and undefined otherwise. */
-function tooOld({ caller }: ClientConnection, call: Call): NokvError | undefined {
-  const kind = laterCallOf(call);
-  if (kind === undefined) return undefined;
-  const { since, name, ability } = LATER_CALLS[kind];
-  const { storeId, version } = caller.node;
-  if (version >= since) return undefined;
-  const message = `Cannot ${name}: store ${storeId} runs a version of nokv that cannot ${ability}`;
-  const upgrade = kind === 'ingest' || kind === 'update' ? ', and run "nokv cluster upgrade"' : '';
-  return new NokvError('NOKV_REFUSED', message, {
-    hint: `Update the nodes of the cluster${upgrade}`,
-  });
 }
 
 export function tooMany(limit: number): BusyError {

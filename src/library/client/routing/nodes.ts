@@ -6,7 +6,6 @@
 
 import type { Env } from '../../../base/env.js';
 import { hasCode, NokvError } from '../../../base/errors.js';
-import { VERSION_OF_NEARBY_REGIONS } from '../../../cluster/rpc/format.js';
 import type { NearKeys } from '../../../cluster/rpc/messages/admin.js';
 import type { Request, RpcResponse } from '../../../cluster/rpc/messages/calls.js';
 import {
@@ -445,10 +444,8 @@ class StatusRequest implements PendingRequest {
     this.#onEnd = onEnd;
   }
 
-  /** An older node returns all its regions. */
-  request({ node }: Caller): Request {
-    const near = node.version >= VERSION_OF_NEARBY_REGIONS ? this.#near : undefined;
-    const call = { kind: 'status', near } as const;
+  request(): Request {
+    const call = { kind: 'status', near: this.#near } as const;
     const leftMs = STATUS_TIMEOUT_MS;
     return { leftMs, regionId: 0, rangeVersion: 0, term: 0, requestId: undefined, call };
   }

@@ -13,9 +13,6 @@ import type { PendingCall } from '../routing/pending-call.js';
 import { cutAtRegions, type Part, type RegionPart } from './range-feed.js';
 import type { Watcher, WatchCalls } from './watch-calls.js';
 
-/** The pause after an empty response, which a store of an older release sends at once because it cannot pass locks. */
-const PAUSE_MS = 100;
-
 export class LockBypass implements Watcher {
   readonly requests = new Map<PendingCall, (reason: Error) => void>();
   isStopped = false;
@@ -83,7 +80,6 @@ export class LockBypass implements Watcher {
       this.#goal = Math.max(this.#goal, row.version);
       this.#onRow(row);
     }
-    if (rows.length === 0) await calls.sleep(PAUSE_MS);
     return to;
   }
 }

@@ -181,7 +181,7 @@ export class WatchCalls {
 /** True for an error that ends by itself, such as a stale route or a store without file descriptors. */
 function isPassing(error: NokvError): boolean {
   if (error.retryable || lacksDescriptors(error)) return true;
-  // A store of release 880dfc0 that shuts down during a scan does not mark this refusal as retryable.
+  // A store that shuts down during a scan passes on the error of its engine, which is not marked as retryable.
   if (hasCode(error, 'NOKV_CLOSED')) return true;
   return hasCode(error, 'NOKV_EPOCH') || hasCode(error, 'NOKV_TIMEOUT');
 }

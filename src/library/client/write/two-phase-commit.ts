@@ -203,13 +203,10 @@ function choosePrimary(parts: readonly WritePart[]): { primary: RowKey; locking:
 
 /** Returns the first operation whose key is fit to be the primary key. */
 export function primaryOf(operations: readonly RowOperation[]): RowOperation | undefined {
-  // During an upgrade, a region may refuse to store a commit record under the empty key, and could then never decide
-  // the outcome.
-  const candidates = operations.filter(({ key }) => key.length > 0);
   // Every lock repeats the primary key, so a long one could make the prewrite too large for a log entry.
-  const shortest = candidates.reduce((least, { key }) => Math.min(least, key.length), Infinity);
+  const shortest = operations.reduce((least, { key }) => Math.min(least, key.length), Infinity);
   const lengthMax = Math.max(shortest, SHORT_KEY_BYTES);
-  return candidates.find(({ key }) => key.length <= lengthMax) ?? operations[0];
+  return operations.find(({ key }) => key.length <= lengthMax);
 }
 
 export interface CommitPlan {

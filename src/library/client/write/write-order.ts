@@ -5,8 +5,7 @@
  * The *predecessors* of a write are the unfinished earlier writes with which it shares a key. A write that waited for
  * all of them would cost a hot key one round trip each. It is therefore sent *early*, as soon as each predecessor runs
  * as a single request. It names their request ids, and the leader evaluates it only after all of them
- * (raftstore/write/request-evaluator.ts). So the order does not depend on routes, leaders or connections. Stores before
- * protocol version 5 get no such ids, and keep only the order of arrival.
+ * (raftstore/write/request-evaluator.ts). So the order does not depend on routes, leaders or connections.
  *
  * The leader refuses a write that has overtaken a predecessor, without an effect. That write is sent again when a
  * predecessor is sent again or finishes. The successors of a write that waits for a lock thus arrive behind each of its

@@ -178,9 +178,8 @@ export class ClusterSource implements ChangeSource {
   async resume(point: LogPoint, signal: AbortSignal): Promise<void> {
     const { era, quietFrom, marker: proof } = decodePosition(point.position);
     const witness = new StoreWitness(point.stores);
-    const last = this.#marker;
-    const marker = proof.counter > 0 ? this.#newMarker(last?.ownId, proof) : last;
-    if (marker === undefined || (proof.counter === 0 && marker.ownId !== proof.id)) throw unproven();
+    if (proof.counter === 0) throw unproven();
+    const marker = this.#newMarker(this.#marker?.ownId, proof);
     if (this.#held === undefined) this.#take(await this.#holdFrom(point, signal), point.checkpointMs);
     this.#startAt(point, { era, marker, witness, quietFrom });
   }
@@ -189,7 +188,7 @@ export class ClusterSource implements ChangeSource {
   #newMarker(ownId: string | undefined, proof: MarkerState | undefined): HistoryMarker {
     const { env, owner } = this.#parts;
     const id = ownId ?? markerId(newIdentity(env.random), owner);
-    return new HistoryMarker(env, this.#parts, id, proof ?? { id, counter: 0 });
+    return new HistoryMarker(this.#parts, id, proof ?? { id, counter: 0 });
   }
 
   mayHaveLost(createdMs: number): boolean {

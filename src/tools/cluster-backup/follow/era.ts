@@ -9,7 +9,7 @@ import type { ResolvedTs } from './resolved-ts.js';
 
 export type Era = Pick<ResolvedTs, 'bans' | 'restoreRevision' | 'offsetMs'>;
 
-/** The id and the counter of a marker (history-marker.ts). The counter 0 proves nothing. */
+/** The id and the counter of a marker (history-marker.ts). The counter 0, which old logs can have, proves nothing. */
 export interface MarkerState {
   readonly id: string;
   readonly counter: number;

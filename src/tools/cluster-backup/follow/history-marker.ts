@@ -11,24 +11,17 @@
  * position. Each run of a follower raises only a marker of its own, so a run that continues an older copy of the target
  * cannot bring the counter back.
  *
- * The marker speaks only for its own region. store-witness.ts notices a rollback of some of the stores, if they report
- * their runs.
- *
- * Stores of earlier releases refuse the row to a user who may only read. The proof is then that some store has kept
- * running from each round to the next (restart-witness.ts). Such a proof cannot be recorded, so the position has the
- * counter 0.
+ * The marker speaks only for its own region. store-witness.ts notices a rollback of some of the stores.
  */
 
 import { GONE_BACK } from '../../../backup/log/change-source.js';
-import type { Env } from '../../../base/env.js';
-import { hasCode, NokvError } from '../../../base/errors.js';
+import { NokvError } from '../../../base/errors.js';
 import { containsKey } from '../../../base/key-range.js';
 import { markerCounter, markerKey, markerPut } from '../../../cluster/raftstore/log-backup/log-marker.js';
 import type { FoundValue } from '../../../cluster/rpc/messages/kv.js';
 import { FAMILY_REPLICATED_SYSTEM } from '../../../engine/key.js';
 import { resultOf } from '../../../library/client/cluster-calls.js';
 import type { ReachedCluster } from '../../../library/client/reach-cluster.js';
-import { RestartWitness } from '../restart-witness.js';
 import type { MarkerState } from './era.js';
 import type { ResolvedRange } from './resolved-ts.js';
 
@@ -38,7 +31,6 @@ const NAME = 'check the history of the cluster';
 export class HistoryMarker {
   /** The id of the marker that this follower raises. */
   readonly ownId: string;
-  readonly #env: Env;
   readonly #cluster: ReachedCluster;
   /** The cluster must have at least this counter. Until the first raise, the id may be that of an earlier run. */
   #proof: MarkerState;
@@ -46,19 +38,16 @@ export class HistoryMarker {
   #rowVersion: number | undefined;
   /** The highest version of the row's region, as its leader reported it before the last check. */
   #checkedVersion: number | undefined;
-  /** Set from a refused raise to the next one that succeeds. */
-  #witness: RestartWitness | undefined;
 
-  constructor(env: Env, cluster: ReachedCluster, ownId: string, proof: MarkerState) {
+  constructor(cluster: ReachedCluster, ownId: string, proof: MarkerState) {
     this.ownId = ownId;
-    this.#env = env;
     this.#cluster = cluster;
     this.#proof = proof;
   }
 
   /** What the position of the log records. */
   get state(): MarkerState {
-    return this.#witness === undefined ? this.#proof : { id: this.ownId, counter: 0 };
+    return this.#proof;
   }
 
   /** True if the last write of a range is the marker itself, which then proves all earlier writes of that range. */
@@ -72,15 +61,9 @@ export class HistoryMarker {
     const isOwn = this.#proof.id === id;
     const value = (await (isOwn ? this.#checkRow() : this.#read(id)))?.value;
     const counter = markerCounter(id, value) + 1;
-    if (!(await this.#write(value, counter))) {
-      this.#witness ??= this.#newWitness();
-      await this.#checkRow();
-      return;
-    }
-    // The new counter replaces the earlier proofs, so they must still hold after its write.
+    await this.#write(value, counter);
+    // The new counter replaces the proof of an earlier run, so that proof must still hold after its write.
     if (!isOwn) await this.#checkRow();
-    await this.#checkWitness();
-    this.#witness = undefined;
     this.#proof = { id, counter };
   }
 
@@ -94,20 +77,13 @@ export class HistoryMarker {
     const version = ranges.find((range) => containsKey(range, key))?.maxVersion;
     if (hasRead || version !== this.#checkedVersion) await this.#checkRow();
     this.#checkedVersion = version;
-    await this.#checkWitness();
   }
 
-  /** Returns false if the user may not write the row. */
-  async #write(value: Uint8Array | undefined, counter: number): Promise<boolean> {
+  async #write(value: Uint8Array | undefined, counter: number): Promise<void> {
     const put = markerPut(this.ownId, counter);
     const conditions = [{ family: FAMILY_REPLICATED_SYSTEM, key: put.key, value }];
     const call = { kind: 'write', conditions, operations: [put] } as const;
-    try {
-      if (resultOf('write', await this.#cluster.calls.run(NAME, call, 0)).unmet < 0) return true;
-    } catch (error) {
-      if (hasCode(error, 'NOKV_DENIED')) return false;
-      throw error;
-    }
+    if (resultOf('write', await this.#cluster.calls.run(NAME, call, 0)).unmet < 0) return;
     throw new NokvError('NOKV_BUSY', `Cannot ${NAME}: it has changed`, { retryable: true });
   }
 
@@ -127,25 +103,9 @@ export class HistoryMarker {
     this.#rowVersion = found?.version;
     return found;
   }
-
-  #newWitness(): RestartWitness {
-    const hint = 'Upgrade all stores, or give the user of the follower write access to all keys';
-    const event = 'change log will have a gap if the follower or the cluster restarts';
-    this.#env.log.write('warn', event, { hint });
-    return new RestartWitness(this.#env.clock, this.#cluster.nodes);
-  }
-
-  async #checkWitness(): Promise<void> {
-    if ((await this.#witness?.check()) === false) throw restarted();
-  }
 }
 
 function rolledBack(): NokvError {
   const message = `The cluster lacks changes that the log has, ${GONE_BACK}`;
-  return new NokvError('NOKV_HISTORY_GONE', message);
-}
-
-function restarted(): NokvError {
-  const message = 'All stores have restarted, and the follower may not write the marker that would prove their history';
   return new NokvError('NOKV_HISTORY_GONE', message);
 }

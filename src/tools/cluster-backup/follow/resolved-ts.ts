@@ -10,10 +10,7 @@ import type { AppliedEntry, ResolvedRegion, ResolveTsResult, StoreRuns } from '.
 /** A resolved region, or the part of it that no other resolved range covers, and the address of its leader. */
 export interface ResolvedRange extends ResolvedRegion {
   readonly address: string;
-  /**
-   * The index of an entry at which the leader had applied all writes up to the timestamp. Absent before protocol
-   * version 6.
-   */
+  /** The index of an entry at which the leader had applied all writes up to the timestamp. */
   readonly applied?: number | undefined;
 }
 
@@ -57,8 +54,8 @@ export class ResolveTsAnswers {
   }
 
   add(address: string, result: ResolveTsResult): void {
-    if (result.runs !== undefined) this.#reports.set(result.runs.storeId, result.runs);
-    const entries = new Map(result.applied?.map((entry) => [entry.regionId, entry]));
+    this.#reports.set(result.runs.storeId, result.runs);
+    const entries = new Map(result.applied.map((entry) => [entry.regionId, entry]));
     for (const { regionId, peerId, term } of result.terms) {
       const entry = entries.get(regionId);
       if (entry !== undefined) this.#applied.set(`${regionId} ${peerId}`, entry);
@@ -109,7 +106,7 @@ export class ResolveTsAnswers {
       if ((terms?.get(peerId) ?? Infinity) > term) return false;
       if (required === undefined) return true;
       const entry = this.#applied.get(`${regionId} ${peerId}`);
-      return entry === undefined || (entry.term === term && entry.index >= required);
+      return entry?.term === term && entry.index >= required;
     };
     const hasQuorum = (peers: readonly number[]): boolean => 2 * peers.filter(confirms).length > peers.length;
     return hasQuorum(voters) && (votersOutgoing.length === 0 || hasQuorum(votersOutgoing));

@@ -47,12 +47,6 @@ describe('the confirmed time', () => {
     expect([time.nowMs(), clocks.knownStores]).toEqual([0, [1]]);
   });
 
-  it('counts a node of an older release as agreeing', () => {
-    const clocks = new NodeClocks(new SimClock(), 1);
-    clocks.record(2, undefined);
-    expect(clocks.confirmedBy(() => [1, 2, 3]).nowMs()).toBe(SIM_START_MS);
-  });
-
   it('includes the largest offset that it has received', () => {
     const clocks = new NodeClocks(new SimClock(), 1, 5);
     clocks.raiseOffset(DAY_MS);

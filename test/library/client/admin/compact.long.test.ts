@@ -6,13 +6,11 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { NokvError } from '../../../../src/base/errors.js';
 import { KIB, MIB } from '../../../../src/base/limits.js';
 import { Prng } from '../../../../src/base/prng.js';
-import { ClientConnection } from '../../../../src/cluster/rpc/net/client-connection.js';
 import { CompactionRunner } from '../../../../src/engine/background/compaction-runner.js';
 import { AdminSession } from '../../../../src/library/client/admin/admin-session.js';
 import { ClusterAdmin } from '../../../../src/library/client/admin/cluster-admin.js';
 import type { CompactOptions, StoreOutcome } from '../../../../src/library/client/admin/compact.js';
 import type { ClusterClient } from '../../../../src/library/client/index.js';
-import { NodeService } from '../../../../src/server/store/node-service.js';
 import { SeedHooks } from '../../../../src/tools/sim/hooks.js';
 import { credentialsOf, SecuredWorld } from '../../../server/access/secured-world.js';
 import { wrapMethod } from '../../../support/patch.js';
@@ -326,26 +324,6 @@ it('keeps the Raft log that a store which is down still needs', async () => {
   const needed = world.peer(1)!.log.lastIndex();
   expect(statesOf(await world.compact())).toEqual(['compacted', 'compacted', 'NOKV_IO']);
   for (const id of [1, 2]) expect(world.peer(id)!.log.firstIndex()).toBeLessThanOrEqual(needed);
-});
-
-it('skips a store of an earlier release, and sends it nothing that it does not know', async () => {
-  const world = await Loaded.start();
-  const reached = new Set<unknown>();
-  onTestFinished(
-    wrapMethod(ClientConnection, 'open', async function (original, ...args) {
-      const connection = await original.apply(this, args);
-      if (connection.caller.node.storeId === 2) Object.assign(connection.caller.node, { version: 7 });
-      return connection;
-    }),
-  );
-  onTestFinished(
-    wrapMethod(NodeService.prototype, 'handle', function (original, request, ...rest) {
-      if (request.call.kind === 'compact') reached.add(this);
-      return original.call(this, request, ...rest);
-    }),
-  );
-  expect(statesOf(await world.compact())).toEqual(['compacted', 'skipped', 'compacted']);
-  expect(reached.size).toBe(2);
 });
 
 it('needs an administrator, and writes one audit line on each store', async () => {

@@ -6,12 +6,10 @@ import { MIB } from '../../../../src/base/limits.js';
 import type { SnapshotStatus } from '../../../../src/cluster/rpc/messages/status.js';
 import { ClusterStatus } from '../../../../src/library/client/admin/cluster-status.js';
 import { CopyWait } from '../../../../src/library/client/admin/copy-wait.js';
-import { reportCopies } from '../../../../src/tools/diagnose/snapshot-report.js';
 import { snapshotStatus } from '../../../cluster/pd/reports.js';
 import { leaderStatus, regionStatus, statusesOf } from './node-statuses.js';
 
 interface State {
-  /** Undefined for a leader of an older release. */
   readonly snapshots?: readonly SnapshotStatus[];
   readonly match?: number;
   readonly isActive?: boolean;
@@ -19,7 +17,7 @@ interface State {
 }
 
 /** Store 1 leads a region of 400 MiB and a million entries, and store 2 has its learner. */
-function statusesAt({ snapshots, match = 0, isActive = true, problem = '' }: State) {
+function statusesAt({ snapshots = [], match = 0, isActive = true, problem = '' }: State) {
   const leader = leaderStatus(1, ['', ''], [1]);
   const members = [...leader.members, { storeId: 2, peerId: 102, role: 'learner' } as const];
   const progress = [...leader.progress, { storeId: 2, match, isActive }];
@@ -68,16 +66,8 @@ it.each<[string, (second: number) => State, RegExp]>([
     /^460: .*starts over/,
   ],
   ['a broken link', () => ({ snapshots: [], isActive: false }), /^61: .*does not answer the leader/],
-  ['an older leader', () => ({ isActive: false }), /^461: .*~400 MiB, an older release/],
-  ['an older leader and a full disk', () => ({ problem: FULL }), /^61: .*the disk is full/],
+  ['a full disk', () => ({ problem: FULL }), /^61: .*the disk is full/],
   ['a brief fault', (second) => ({ problem: second === 100 ? FULL : '' }), /^461: /],
 ])('%s', (_, stateAt, stall) => {
   expect(stallOf(stateAt)).toMatch(stall);
-});
-
-it('lists the copy of an older leader by its size, until the learner has data', () => {
-  expect(reportCopies(statusesAt({}))).toEqual([
-    { regionId: 1, fromStore: 1, toStore: 2, text: '~400 MiB, an older release shows no progress' },
-  ]);
-  expect(reportCopies(statusesAt({ match: 5 }))).toEqual([]);
 });

@@ -14,6 +14,7 @@ import {
 } from '../../../../cluster/rpc/messages/cluster-record.js';
 import type { RecoverResult, RecoverStep } from '../../../../cluster/rpc/messages/recover.js';
 import type { NodeStatus, StoreAddress } from '../../../../cluster/rpc/messages/status.js';
+import { isOutdatedNode } from '../../../../cluster/rpc/net/protocol-version.js';
 import { isPdStore, PD_REGION } from '../../../../cluster/rpc/pd-region.js';
 import type { AdminSession } from '../admin-session.js';
 import { readSettings } from '../cluster-settings.js';
@@ -184,7 +185,8 @@ async function discover(session: AdminSession): Promise<{
         listed.push(...(await session.call('stores', address, LIST_STORES)).stores);
       }
     } catch (error) {
-      if (!(error instanceof NokvError) || error.details['protocol'] !== undefined) throw error;
+      // A store of an old release cannot say which store it is, but it runs, so it must not count as lost.
+      if (!(error instanceof NokvError) || isOutdatedNode(error)) throw error;
       failure = error;
     }
     for (const store of listed) {
