@@ -14,7 +14,6 @@ import { ClusterScan } from '../../src/library/client/cluster-scan.js';
 import { CallContext } from '../../src/library/client/routing/call-context.js';
 import { PendingCall } from '../../src/library/client/routing/pending-call.js';
 import { ClusterTransaction } from '../../src/library/client/txn/transaction.js';
-import { EncodedTransaction } from '../../src/library/client/typed/encoded-transaction.js';
 import { Contention } from '../../src/library/client/write/contention.js';
 import { OrderedWrite } from '../../src/library/client/write/ordered-write.js';
 import { openDb } from '../../src/library/embedded/open.js';
@@ -70,7 +69,6 @@ it('the calls of a client keep a fast layout if a full collection follows each o
       new PendingCall(unused, { context, call, bytes: 0, regionId: 1 }, unused, unused),
       new Contention(unused, 0),
       new ClusterTransaction(unused, { timeoutMs: 0 } as never),
-      new EncodedTransaction(unused, unused, { timeoutMs: 0 } as never),
       new ClusterScan(unused, unused),
     ];
     return objects.filter((object) => !isFast(object)).map(({ constructor }) => constructor.name);

@@ -79,7 +79,7 @@ function simulatedMachine(isEncrypted = false): Machine {
 function sharedMachine(): Machine {
   const machine = new LocalMachine();
   return {
-    open: async (options, directory) => (await machine.settled(machine.open(options, directory), 0)).db,
+    open: async (options, directory) => (await machine.settled(machine.open(options, directory), 0)).db.engine,
     advance: (ms) => machine.clock.advance(ms),
     nowMs: () => machine.clock.nowMs(),
   };

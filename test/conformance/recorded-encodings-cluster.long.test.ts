@@ -3,9 +3,9 @@
 import { describe, expect, it } from 'vitest';
 import { TimeoutError } from '../../src/base/errors.js';
 import { IN_METADATA } from '../../src/base/rows/metadata-key.js';
-import type { ClusterClient } from '../../src/library/client/cluster-client.js';
 import { ClusterScan } from '../../src/library/client/cluster-scan.js';
 import { CALLS_MAX } from '../../src/library/client/routing/call-queue.js';
+import { byteClientOf } from '../../src/library/client/typed/client-view.js';
 import { recordKeyOf } from '../../src/library/encoding/encoding-record.js';
 import { patch } from '../support/patch.js';
 import { type ClusterForm, ENCODINGS, startClusterForm, storedKey } from './forms.js';
@@ -51,7 +51,7 @@ describe('the first write of a handle on a cluster', () => {
   it('gets no further timeout after its check when an earlier write of its key times out', async () => {
     const form = await startClusterForm({ stores: [1], isStored: true });
     const timeoutMs = 2000;
-    const client = (await form.settled(form.join({ timeoutMs }))) as unknown as ClusterClient;
+    const client = byteClientOf(await form.settled(form.join({ timeoutMs })));
     form.world.kill(1);
     const first = client.put('k', '1').catch(() => undefined);
     await form.settled(form.advance(timeoutMs / 4));
@@ -63,7 +63,7 @@ describe('the first write of a handle on a cluster', () => {
 
   it('stores its record although the client admits no further write', async () => {
     const form = await startClusterForm({ stores: [1], isStored: true });
-    const client = form.db as unknown as ClusterClient;
+    const client = byteClientOf(form.db);
     // These writes fill the order of writes, and cost the stores nothing.
     const never = new Promise(() => undefined);
     client.holdWrites(never, () => {

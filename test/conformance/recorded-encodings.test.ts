@@ -218,10 +218,8 @@ describe.each(FORMS)('the recorded encodings in %s', (name) => {
 
   test('are read once for all handles of a collection', async ({ db }) => {
     await rowsOf(db, 'c', PACKED).put('k', 1);
-    const store = (((db as { stored?: unknown }).stored ?? db) as { encodingGuards?: { store: object } }).encodingGuards
-      ?.store;
-    const viewed = (db as unknown as { guards?: { store: object } }).guards?.store;
-    using read = vi.spyOn((store ?? viewed) as { read(): unknown }, 'read');
+    const { store } = (db as unknown as { guards: { store: { read(): unknown } } }).guards;
+    using read = vi.spyOn(store, 'read');
     await rowsOf(db, 'c', PACKED).put('k', 2);
     expect(await rowsOf(db, 'c', PACKED).get('k')).toBe(2);
     expect(read).not.toHaveBeenCalled();

@@ -34,11 +34,8 @@ import { type Ticket, WaitLines } from '../../engine/concurrency/wait-lines.js';
 import { KeyBuffer } from '../../engine/key.js';
 import type { IndexHost } from '../indexes/host.js';
 import { OpenCollections } from '../indexes/open-collections.js';
-import { LockElection } from '../locks/election.js';
 import type { LockHost } from '../locks/host.js';
 import { LocalEvents } from '../locks/local-events.js';
-import { acquireLock, tryAcquireLock } from '../locks/lock.js';
-import type { Election, Lock, LockOptions } from '../locks/types.js';
 import type { LiveHost } from '../queries/feeds.js';
 import { type ClusterCalls, resultOf } from './cluster-calls.js';
 import { type ClusterScan, ownValue, type RemoteForeignRows } from './cluster-scan.js';
@@ -491,12 +488,7 @@ export class ClusterClient {
   begin(options: ClusterBeginOptions = {}): ClusterTransaction {
     if (this.#calls.isClosed) throw new ClosedError('begin', 'client');
     const { isolation } = this.#nodes.record;
-    return this.createTransaction(this.#host, beginOptionsOf(options, isolation));
-  }
-
-  /** A subclass overrides this method to add methods to its transactions. */
-  protected createTransaction(host: TransactionHost, options: Required<ClusterBeginOptions>): ClusterTransaction {
-    return new ClusterTransaction(host, options);
+    return new ClusterTransaction(this.#host, beginOptionsOf(options, isolation));
   }
 
   /**
@@ -574,57 +566,6 @@ export class ClusterClient {
     } finally {
       transaction.rollback();
     }
-  }
-
-  /**
-   * Acquires the lock with this name, and waits for its turn if the lock has a holder. A call keeps waiting while a
-   * cluster is unavailable. Locks are not reentrant. A name has 1 to 1,024 bytes, and each collection has its own
-   * names. See docs/guides/locks.md.
-   * @example
-   * ```ts
-   * const lock = await db.lock('billing', { signal: AbortSignal.timeout(30_000) });
-   * try {
-   *   // This commits only if no other holder has taken over the lock.
-   *   await lock.transaction((txn) => txn.put('billing:last-run', '2026-12'));
-   *   console.log(await db.tryLock('billing')); // undefined
-   * } finally {
-   *   await lock.unlock();
-   * }
-   * ```
-   * @throws NOKV_LOCK_LOST if writes take longer than the lease.
-   * @throws NOKV_CLOSED if the database or client closes while the call waits.
-   * @throws the reason of `options.signal`, and those errors of `batch` that a retry cannot fix
-   */
-  lock(name: string, options?: LockOptions): Promise<Lock<ClusterTransaction>> {
-    return acquireLock(this.#locks, name, options);
-  }
-
-  /**
-   * Acquires a lock if it has no holder and no waiters, and otherwise resolves to undefined.
-   * @throws NOKV_TIMEOUT or NOKV_BUSY if the database or cluster cannot take the write.
-   * @throws the errors of `lock`
-   */
-  tryLock(name: string, options?: LockOptions): Promise<Lock<ClusterTransaction> | undefined> {
-    return tryAcquireLock(this.#locks, name, options);
-  }
-
-  /**
-   * Returns the leader election with this name, without accessing the database. See docs/guides/locks.md.
-   * @example
-   * ```ts
-   * const election = db.election('scheduler');
-   * const leadership = await election.campaign('10.0.0.7:8080'); // resolves when this process leads
-   * console.log((await election.leader()).value); // 10.0.0.7:8080
-   * await leadership.resign();
-   * ```
-   * @throws NOKV_INVALID if the name does not have 1 to 1,024 bytes.
-   */
-  election(name: string): Election<ClusterTransaction> {
-    return new LockElection(this.#locks, name);
-  }
-
-  get #locks(): LockHost<ClusterTransaction> {
-    return this.lockHost(new Uint8Array(0), (transaction) => transaction);
   }
 
   /**

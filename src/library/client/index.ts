@@ -7,13 +7,13 @@
 import type { Env } from '../../base/env.js';
 import { NodeNet } from '../../env/net/node-net.js';
 import { createNodeEnv } from '../../env/node-env.js';
-import { callFormat, isEncoded, plainOptions, ROOT_ROWS } from '../encoding/call-options.js';
+import { callFormat, plainOptions, ROOT_ROWS } from '../encoding/call-options.js';
 import type { EncodingOptions } from '../encoding/row-format.js';
 import type { As, Asked, SomeEncodings, TypedEncodings } from '../encoding/types.js';
+import { ClusterClient as ByteClient } from './cluster-client.js';
 import { type ConnectOptions, reachCluster } from './reach-cluster.js';
-import { TypedClientView } from './typed/client-view.js';
-import { type ByteClient as ClusterClient, EncodedClient } from './typed/encoded-client.js';
-import { plainClientOf } from './typed/root-host.js';
+import type { ByteClient as ClusterClient } from './typed/byte-types.js';
+import { OpenClient } from './typed/client-view.js';
 import type { TypedClient } from './typed/typed-client.js';
 
 type Addresses = string | readonly string[];
@@ -74,9 +74,7 @@ export async function connectWithEnv(
 ): Promise<unknown> {
   const format = callFormat(ROOT_ROWS, options);
   const { calls, nodes } = await reachCluster(env, addresses, plainOptions(options));
-  const client = new EncodedClient(env, calls, nodes);
-  if (format.isPlain && !format.isRoot) return client;
-  return isEncoded(options) ? new TypedClientView(client, format) : plainClientOf(client);
+  return new OpenClient(new ByteClient(env, calls, nodes), format);
 }
 
 export type {
@@ -135,7 +133,7 @@ export type {
 } from '../queries/types.js';
 export type { Page } from '../queries/page-types.js';
 export type { TypedTransaction } from './typed/typed-transaction.js';
-export type { ByteTransaction as ClusterTransaction } from './typed/encoded-transaction.js';
+export type { ByteTransaction as ClusterTransaction } from './typed/byte-types.js';
 export type { ClusterClient, ConnectOptions };
 export type { ClusterTransactionOptions } from './cluster-client.js';
 export type { ClusterSnapshot } from './cluster-snapshot.js';

@@ -11,7 +11,6 @@ import type { Given } from '../encoding/encoding.js';
 import type { EncodingOptions, RowFormat } from '../encoding/row-format.js';
 import type { As, Asked, CallEncodings, CollectionEncodings, TypedEncodings } from '../encoding/types.js';
 import { EncodingGuards } from '../handles/encoding-guards.js';
-import { plainReaderOf } from '../handles/root/plain-root.js';
 import { ReadingView } from '../handles/row-view.js';
 import { mustBePlain } from '../indexes/format/layout.js';
 import type { Page } from '../queries/page-types.js';
@@ -67,7 +66,8 @@ class ReaderView extends ReadingView<EngineReader> {
   }
 }
 
-class TypedReader extends ReaderView {
+/** The handle that `attach` returns. */
+class OpenReader extends ReaderView {
   get workdir(): string {
     return this.rows.workdir;
   }
@@ -85,10 +85,5 @@ class TypedReader extends ReaderView {
 export function attachReader(env: Env, handle: DbHandle, options: AttachOptions & EncodingOptions): unknown {
   const format = callFormat(ROOT_ROWS, options);
   const reader = attachWith(env, handle, plainOptions(options));
-  const view = new TypedReader(reader, format, new EncodingGuards(new EmbeddedRecords(reader)));
-  if (!format.isPlain) return view;
-  return Object.assign(format.isRoot ? plainReaderOf(reader) : reader, {
-    page: view.page.bind(view),
-    collection: view.collection.bind(view),
-  });
+  return new OpenReader(reader, format, new EncodingGuards(new EmbeddedRecords(reader)));
 }

@@ -4,6 +4,7 @@ import type { Db as EngineDb } from '../../engine/db.js';
 import { BYTE_ROWS } from '../encoding/call-options.js';
 import { EncodingGuards } from '../handles/encoding-guards.js';
 import { OpenCollections } from '../indexes/open-collections.js';
+import type { BackendDb } from './backend-db.js';
 import { DbView } from './db-view.js';
 import { EmbeddedRecords } from './record-store.js';
 import { ByteTransaction } from './transaction.js';
@@ -18,5 +19,5 @@ export function bytePlaceOf(
   db.openCollections ??= new OpenCollections();
   db.encodingGuards ??= new EncodingGuards(new EmbeddedRecords(db));
   db.parts.transactionClass = ByteTransaction;
-  return new DbView(db as ConstructorParameters<typeof DbView>[0], BYTE_ROWS);
+  return new DbView(db as BackendDb, BYTE_ROWS);
 }

@@ -7,10 +7,8 @@ import { asBatch } from '../../base/arguments/checks.js';
 import type { BatchInput, Key } from '../../base/arguments/types.js';
 import { assert } from '../../base/assert.js';
 import { ClosedError, rangeError } from '../../base/errors.js';
-import type { Watch } from '../../base/rows/change.js';
 import { writeAtomic } from '../../engine/atomic-writes.js';
 import type { LoneAttempt } from '../../engine/concurrency/modify.js';
-import type { Db as EngineDb } from '../../engine/db.js';
 import { begun } from '../../engine/read-state/read-view.js';
 import { checkOperations } from '../../engine/requests.js';
 import type { Transaction, TransactionParts } from '../../engine/txn/transaction.js';
@@ -29,6 +27,7 @@ import { mustBePlain, notACollection } from '../indexes/format/layout.js';
 import type { IndexHost } from '../indexes/host.js';
 import type { LockHost } from '../locks/host.js';
 import type { LiveHost } from '../queries/feeds.js';
+import type { BackendDb } from './backend-db.js';
 import { EMBEDDED_BACKEND } from './embedded-backend.js';
 import { indexHostOf } from './index-host.js';
 import { lockHostOf } from './lock-host.js';
@@ -38,12 +37,10 @@ import { rootHostOf } from './root-host.js';
 import { DecodedIterator } from './row-cursors.js';
 import { ByteTransaction, type Place, DbTransactionView } from './transaction.js';
 
-/** The database under a view, or the stand-in of a shared handle (handle-scope.ts). */
-type ViewedDb = EngineDb & { readonly encodingGuards: EncodingGuards; watch(options: object): Watch };
 type Version = Omit<KeyVersion, 'value'> & { readonly value: unknown };
 
-export class DbView extends HandleView<ViewedDb, Transaction> implements Place {
-  constructor(rows: ViewedDb, format: RowFormat) {
+export class DbView extends HandleView<BackendDb, Transaction> implements Place {
+  constructor(rows: BackendDb, format: RowFormat) {
     super(rows, format, EMBEDDED_BACKEND);
   }
 
@@ -101,25 +98,27 @@ export class DbView extends HandleView<ViewedDb, Transaction> implements Place {
     return new LoneTransaction(this.rows.parts);
   }
 
-  protected get host(): RootHost {
+  protected rootHost(): RootHost {
     return rootHostOf(this.rows);
   }
 
-  iterator(options?: CallOptions): DecodedIterator {
+  iterator(options?: CallOptions): unknown {
     const format = this.formatOf(options);
-    const range = rangeOptions(format, options);
-    const iterator = this.rows.iterator(range);
-    return new DecodedIterator(format.isRoot ? this.root.hidingForeign(iterator, range) : iterator, format);
+    const isPlain = this.isPlainCall(options);
+    const range = isPlain ? options : rangeOptions(format, options);
+    const iterator = this.ownRowsOf(this.rows.iterator(range), range, format.isRoot);
+    return isPlain ? iterator : new DecodedIterator(iterator, format);
   }
 
   versions(key: unknown, options?: CallOptions): Generator<Version, void, void> {
+    if (this.isPlainCall(options)) return this.rows.versions(key as Key, options as object | undefined);
     const format = this.formatOf(options);
     const versions = this.rows.versions(format.keyOf(key), plainOptions(options));
     return begun(decodedVersions(versions, format, key));
   }
 
   protected viewOf(transaction: Transaction): DbTransactionView {
-    assert(transaction instanceof ByteTransaction, 'db-view: EncodedDb begins ByteTransactions');
+    assert(transaction instanceof ByteTransaction, 'db-view: a BackendDb begins ByteTransactions');
     return new DbTransactionView(transaction, this.format);
   }
 
@@ -156,7 +155,7 @@ export class DbView extends HandleView<ViewedDb, Transaction> implements Place {
 class CollectionView extends DbView {
   readonly name: string;
 
-  constructor(rows: ViewedDb, format: RowFormat, name: string) {
+  constructor(rows: BackendDb, format: RowFormat, name: string) {
     super(rows, format);
     this.name = name;
   }

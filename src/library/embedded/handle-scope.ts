@@ -16,25 +16,7 @@ import { OpenWatches } from '../../engine/watch/open-watches.js';
 import { watch } from '../../engine/watch/watch.js';
 import { OpenCollections } from '../indexes/open-collections.js';
 import { LocalEvents } from '../locks/local-events.js';
-import type { ByteDb } from './db.js';
-import type { ViewCall } from './encoded-db.js';
-
-/** The methods that return promises. After `close`, they reject. */
-const REJECTING = [
-  ...['getAsync', 'getManyAsync', 'put', 'add', 'min', 'max', 'del', 'deleteRange'],
-  ...['batch', 'commit', 'transaction', 'update', 'ingest', 'exportTables', 'backup'],
-  ...['followBackup', 'sync', 'flush', 'compact', 'collectValueLog'],
-] as const;
-/** The synchronous methods. After `close`, they throw. */
-const THROWING = [
-  ...['get', 'borrow', 'getEntry', 'getMany', 'has', 'scan', 'iterator', 'versions'],
-  ...['storedEntries', 'entryReader', 'snapshot', 'begin', 'view', 'watch', 'refresh', 'stats'],
-] as const;
-
-/** The members that a handle implements itself. The compiler checks that the stand-in has all others. */
-type OfHandle = ViewCall | 'indexHost' | 'lock' | 'tryLock' | 'election' | 'close' | typeof Symbol.asyncDispose;
-type Guarded = (typeof REJECTING)[number] | (typeof THROWING)[number];
-type Call = (...args: unknown[]) => unknown;
+import type { BackendDb } from './backend-db.js';
 
 /**
  * The scope forgets the resources that have ended whenever it has twice as many as after the last time, but at least
@@ -43,9 +25,10 @@ type Call = (...args: unknown[]) => unknown;
 const PRUNE_AT_MIN = 64;
 
 export class HandleScope {
-  readonly db: ByteDb;
-  readonly #shared: ByteDb;
+  readonly db: BackendDb;
+  readonly #shared: BackendDb;
   #isClosed = false;
+  #closing: Promise<void> | undefined = undefined;
   /** The transactions and snapshots, with the functions that end them. */
   readonly #resources = new Map<{ readonly isOpen: boolean }, () => void>();
   #pruneAt = PRUNE_AT_MIN;
@@ -53,14 +36,23 @@ export class HandleScope {
   readonly #holds = new WeakSet<Hold>();
   readonly #followers: Promise<BackupFollower>[] = [];
 
-  constructor(shared: ByteDb) {
+  /** `release` gives up the handle's reference to the shared database. */
+  constructor(shared: BackendDb, release: () => Promise<void>) {
     this.#shared = shared;
-    const standIn: Omit<ByteDb, OfHandle> = Object.assign(this.#properties(), this.#methods());
-    this.db = standIn as ByteDb;
+    const close = (): Promise<void> => (this.#closing ??= this.#deliverAndClose().finally(release));
+    const ending = { close, [Symbol.asyncDispose]: close };
+    // The compiler checks that the stand-in has every public member of the backend.
+    const standIn: Pick<BackendDb, keyof BackendDb> = Object.assign(
+      this.#properties(),
+      this.#syncMethods(),
+      this.#asyncMethods(),
+      ending,
+    );
+    this.db = standIn as BackendDb;
   }
 
-  /** Ends what the handle has left open, and syncs its writes. The shared database stays open. Call it once. */
-  close(): Promise<void> {
+  /** Ends what the handle has left open, and syncs its writes. The shared database stays open. */
+  #deliverAndClose(): Promise<void> {
     return this.db.openWatches.close(() => {
       this.db.lockEvents.close();
       return this.db.openCollections.close(() => this.#close());
@@ -92,7 +84,7 @@ export class HandleScope {
     }
   }
 
-  #properties(): Omit<ByteDb, OfHandle | Guarded> {
+  #properties() {
     const shared = this.#shared;
     const isClosed = (): boolean => this.#isClosed;
     const refuse = (call: string): never => {
@@ -132,47 +124,65 @@ export class HandleScope {
     };
   }
 
-  #methods(): Pick<ByteDb, Guarded> {
-    const recording = this.#recordingMethods();
-    const methods: Partial<Record<Guarded, Call>> = {};
-    const guard = (name: Guarded, refuse: (error: Error) => unknown): void => {
-      const call = (recording[name] ?? this.#shared[name].bind(this.#shared)) as Call;
-      const shown = name === 'borrow' ? 'get' : name === 'entryReader' ? 'read' : name;
-      methods[name] = (...args) => (this.#isClosed ? refuse(new ClosedError(shown)) : call(...args));
+  /** The synchronous methods, which throw after `close`. */
+  #syncMethods() {
+    const db = (call: string): BackendDb => {
+      if (this.#isClosed) throw new ClosedError(call);
+      return this.#shared;
     };
-    for (const name of REJECTING) guard(name, rejectedWith);
-    for (const name of THROWING) {
-      guard(name, (error) => {
-        throw error;
-      });
-    }
-    return methods as Pick<ByteDb, Guarded>;
+    return {
+      get: (key, options) => db('get').get(key, options),
+      borrow: (key, options) => db('get').borrow(key, options),
+      getEntry: (key, options) => db('getEntry').getEntry(key, options),
+      getMany: (keys, options) => db('getMany').getMany(keys, options),
+      has: (key, options) => db('has').has(key, options),
+      scan: (options) => this.#ownCursor(() => db('scan').scan(options)),
+      iterator: (options) => this.#ownCursor(() => db('iterator').iterator(options)),
+      versions: (key, options) => this.#ownCursor(() => db('versions').versions(key, options)),
+      storedEntries: () => this.#ownCursor(() => db('storedEntries').storedEntries()),
+      entryReader: () => db('read').entryReader(),
+      snapshot: () => this.#own(db('snapshot').snapshot(), (snapshot) => snapshot.close()),
+      begin: (options) => this.#ownTransaction(db('begin').begin(options)),
+      view: (fn, options) => db('view').view(this.#owningBody(fn), options),
+      watch: (options) => this.db.openWatches.add(watch(db('watch').parts, options)),
+      refresh: () => db('refresh').refresh(),
+      stats: () => db('stats').stats(),
+    } satisfies Partial<BackendDb>;
   }
 
-  /**
-   * The methods that open something which `close` must end, and `sync`, which waits for the queued writes of this
-   * handle.
-   */
-  #recordingMethods(): Partial<ByteDb> {
+  /** The methods that return promises, which reject after `close`. */
+  #asyncMethods() {
     const db = this.#shared;
+    const closed = (call: string): Promise<never> | undefined =>
+      this.#isClosed ? rejectedWith(new ClosedError(call)) : undefined;
     return {
-      scan: (options) => this.#ownCursor(() => db.scan(options)),
-      iterator: (options) => this.#ownCursor(() => db.iterator(options)),
-      versions: (key, options) => this.#ownCursor(() => db.versions(key, options)),
-      storedEntries: () => this.#ownCursor(() => db.storedEntries()),
-      snapshot: () => this.#own(db.snapshot(), (snapshot) => snapshot.close()),
-      watch: (options) => this.db.openWatches.add(watch(db.parts, options)),
-      begin: (options) => this.#ownTransaction(db.begin(options)),
-      transaction: (fn, options) => db.transaction(this.#owningBody(fn), options),
-      update: (fn, options) => db.update(this.#owningBody(fn), options),
-      view: (fn, options) => db.view(this.#owningBody(fn), options),
-      sync: () => this.db.openCollections.afterWrites(() => db.sync()),
-      followBackup: (target, options) => {
-        const starting = db.followBackup(target, options);
-        this.#followers.push(starting);
-        return starting;
-      },
-    };
+      getAsync: (key, options) => closed('getAsync') ?? db.getAsync(key, options),
+      getManyAsync: (keys, options) => closed('getManyAsync') ?? db.getManyAsync(keys, options),
+      put: (key, value, options) => closed('put') ?? db.put(key, value, options),
+      add: (key, operand, options) => closed('add') ?? db.add(key, operand, options),
+      min: (key, operand, options) => closed('min') ?? db.min(key, operand, options),
+      max: (key, operand, options) => closed('max') ?? db.max(key, operand, options),
+      del: (key, options) => closed('del') ?? db.del(key, options),
+      deleteRange: (start, end, options) => closed('deleteRange') ?? db.deleteRange(start, end, options),
+      batch: (operations, options) => closed('batch') ?? db.batch(operations, options),
+      commit: (operations, durability) => closed('commit') ?? db.commit(operations, durability),
+      transaction: (fn, options) => closed('transaction') ?? db.transaction(this.#owningBody(fn), options),
+      update: (fn, options) => closed('update') ?? db.update(this.#owningBody(fn), options),
+      ingest: (paths, options) => closed('ingest') ?? db.ingest(paths, options),
+      exportTables: (range, path, options) => closed('exportTables') ?? db.exportTables(range, path, options),
+      backup: (directory, options) => closed('backup') ?? db.backup(directory, options),
+      followBackup: (target, options) => closed('followBackup') ?? this.#ownFollower(db.followBackup(target, options)),
+      // A sync also waits for the queued writes of this handle.
+      sync: () => closed('sync') ?? this.db.openCollections.afterWrites(() => db.sync()),
+      flush: () => closed('flush') ?? db.flush(),
+      compact: () => closed('compact') ?? db.compact(),
+      collectValueLog: (options) => closed('collectValueLog') ?? db.collectValueLog(options),
+    } satisfies Partial<BackendDb>;
+  }
+
+  #ownFollower(starting: Promise<BackupFollower>): Promise<BackupFollower> {
+    this.#followers.push(starting);
+    return starting;
   }
 
   #own<R extends { readonly isOpen: boolean }>(resource: R, end: (resource: R) => void): R {

@@ -1,6 +1,5 @@
 /** Connects defined collections (src/library/indexes) to an embedded database. */
 
-import type { Db as EngineDb } from '../../engine/db.js';
 import type { EntryCursor } from '../../engine/iterators/entry-cursor.js';
 import { userKeyOf } from '../../engine/key.js';
 import type { Snapshot } from '../../engine/read-state/snapshot.js';
@@ -12,19 +11,19 @@ import { EmbeddedIndexScan } from '../indexes/embedded/embedded-scan.js';
 import { EmbeddedWrites } from '../indexes/embedded/embedded-writes.js';
 import { pinReads } from '../indexes/embedded/pinned-reads.js';
 import type { ByteStore, ByteTransaction, DecodedReads, IndexHost, PlainView } from '../indexes/host.js';
-import type { OpenCollections } from '../indexes/open-collections.js';
+import type { BackendDb } from './backend-db.js';
 import { DirectIndexReads, ReusedEntry } from './direct-rows.js';
 import { LoneTransaction } from './lone-transaction.js';
 import { ScanSource } from './scan-source.js';
 import type { Place } from './transaction.js';
 
-/** Every transaction of the API has these methods, because an EncodedDb begins those of transaction.ts. */
+/** Every transaction of the API has these methods, because a BackendDb begins those of transaction.ts. */
 type HostTransaction = ByteTransaction & { in(place: unknown): DecodedReads };
 
 /** `prefix` is that of a collection. `viewOf` returns a plain collection of `db`. */
-export function indexHostOf(db: EngineDb, prefix: Uint8Array, viewOf: (format: RowFormat) => Place): IndexHost {
+export function indexHostOf(db: BackendDb, prefix: Uint8Array, viewOf: (format: RowFormat) => Place): IndexHost {
   const bytes = viewOf(BYTE_ROWS) as unknown as Pick<ByteStore, 'count'>;
-  // The stand-in of a shared handle has no `count`, so it comes from a view.
+  // The backend has no `count`, so it comes from a view.
   const store = {
     strayWrites: db.parts.strayWrites,
     get: (key, options) => db.get(key, options),
@@ -43,9 +42,7 @@ export function indexHostOf(db: EngineDb, prefix: Uint8Array, viewOf: (format: R
     env: db.parts.core.env,
     isEmbedded: true,
     durability: db.options.durability,
-    // An EncodedDb has this property, and `bytePlaceOf` adds it to a database of the engine. Importing either would be
-    // a cycle.
-    open: (db as EngineDb & { readonly openCollections: OpenCollections }).openCollections,
+    open: db.openCollections,
     store,
     direct: {
       read: (snapshot) => new DirectIndexReads(db.parts, entry, snapshot as Snapshot | undefined),

@@ -94,7 +94,7 @@ export class LoneTransaction implements StandIn {
     assert(this.#queue.lastSeq === this.#lastSeq, 'lone transaction: every writer promotes it');
     const snapshot = snapshots.create(this.#queue.visibleSeq, this.#nowMs);
     const real = this.#oracle.beginAttempt({}, this.#reservation, snapshot);
-    assert(real instanceof ByteTransaction, 'lone transaction: EncodedDb begins ByteTransactions');
+    assert(real instanceof ByteTransaction, 'lone transaction: a BackendDb begins ByteTransactions');
     real.layer = this.layer;
     real.ticket = this.ticket;
     for (const read of this.#reads) {

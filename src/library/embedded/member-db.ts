@@ -1,7 +1,7 @@
 /**
- * The database that `open` returns with the option `multiProcess`. It is a read-only engine that follows the owner
- * (src/library/multi-process), and this class sends the owner the calls that need the workdir's lock. Programs without the option
- * never load this file.
+ * The backend of a database with the option `multiProcess`. It is a read-only engine that follows the owner
+ * (src/library/multi-process), and this class sends the owner the calls that need the workdir's lock. Programs without
+ * the option never load this file.
  */
 
 import {
@@ -11,7 +11,6 @@ import {
   followSource,
 } from '../../backup/log/follow-database.js';
 import { checkNames, NAMES } from '../../base/arguments/option-names.js';
-import { guardWrites } from '../../base/arguments/stray-writes.js';
 import { checkMayCreatePlain, withKeys, withoutKeys } from '../../base/encryption-keys/keys.js';
 import type { Env } from '../../base/env.js';
 import { ClosedError, NokvError } from '../../base/errors.js';
@@ -30,19 +29,15 @@ import { OwnerStats } from '../multi-process/member/owner-stats.js';
 import { RemoteIngester } from '../multi-process/member/remote-ingest.js';
 import { RemoteSource } from '../multi-process/member/remote-source.js';
 import type { RequestWriter } from '../multi-process/member/request-writer.js';
-import { ByteDb } from './db.js';
+import { BackendDb } from './backend-db.js';
 import { ingestTables } from './ingest/ingest-tables.js';
 
-class MemberDb extends ByteDb {
+class MemberDb extends BackendDb {
   readonly #member: Member;
   /** These two are undefined in a read-only member. */
   readonly #ingester: RemoteIngester | undefined;
   readonly #ownerStats: OwnerStats | undefined;
   #followers = 0;
-
-  static {
-    guardWrites(this, ['ingest'], (db) => db.strayWrites);
-  }
 
   constructor(env: Env, core: Core, member: Member, isReadOnly: boolean) {
     core.member = member;
@@ -129,7 +124,7 @@ class MemberDb extends ByteDb {
 }
 
 /** @throws the errors of `open` */
-export async function openMember(user: Env, given: string, options: OpenOptions): Promise<ByteDb> {
+export async function openMember(user: Env, given: string, options: OpenOptions): Promise<BackendDb> {
   const { readOnly, createIfMissing } = resolveOptions(options);
   const workdir = settledPath(user.fs, given);
   if (user.memberSite === undefined) {
@@ -146,7 +141,7 @@ export async function openMember(user: Env, given: string, options: OpenOptions)
   const site = await user.memberSite(workdir, user);
   const env = { ...keyed, clock: site.clock ?? user.clock, dataKey };
   const member = new Member(env, site, workdir, withoutKeys(options));
-  let db: ByteDb | undefined;
+  let db: BackendDb | undefined;
   try {
     db = await openFor(env, workdir, await member.join(), (core) => new MemberDb(env, core, member, readOnly));
     env.dataKey = db.parts.env.encryption?.dataKey;

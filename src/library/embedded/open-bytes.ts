@@ -1,68 +1,16 @@
-/** Opens a database with byte keys and values, on disk or in memory. Encodings and sharing are built on top of it. */
+/** Opens handles that see all stored keys, for the simulator and the tests. */
 
-import type { Env, Fs } from '../../base/env.js';
-import { LockedError, refineHint } from '../../base/errors.js';
+import type { Env } from '../../base/env.js';
 import type { OpenOptions } from '../../engine/options.js';
-import { openFor } from '../../engine/recovery/recovery.js';
-import { ByteDb } from './db.js';
+import { BYTE_ROWS } from '../encoding/call-options.js';
+import type { BackendDb } from './backend-db.js';
+import { OpenDb } from './db.js';
+import { openBackend } from './open-backend.js';
+import type { Db } from './open.js';
 
-/** An open that recovers this many empty WAL segments waits for their flush. */
-const EMPTY_SEGMENTS_MAX = 8;
+export const byteDbOf = (engine: BackendDb): Db => new OpenDb(engine, BYTE_ROWS) as unknown as Db;
 
-const MEMORY = ':memory:';
-
-const ALREADY_OPEN =
-  'This process has the database open already. Reuse or close it; if a development server loads your module twice, ' +
-  'pass { shared: true } to open; in a worker thread, use attach';
-
-const HELD =
-  'Stop the process that holds the workdir, or open it read-only; to write from several processes, ' +
-  'pass { multiProcess: true } to open in each of them';
-
-const HELD_BY_MEMBERS =
-  'Several processes share this database. Pass { multiProcess: true } to open here too, or stop all of them';
-
-/**
- * True if `workdir` asks for a database in memory. Release 0.4 took the name for a path, so a directory or link of
- * that name may hold data, and is opened as before.
- */
-export function isInMemory(fs: Fs, workdir: string): boolean {
-  return workdir === MEMORY && fs.lstat(workdir)?.isFile !== false;
-}
-
-/** @throws the errors of `open` */
-export async function openBytes(given: Env, workdir: string, options: OpenOptions): Promise<ByteDb> {
-  if (!isInMemory(given.fs, workdir)) return openIn(given, workdir, options);
-  const { inMemory } = await import('./memory-env.js');
-  // Nothing in memory survives, so a sync would only slow the writes down.
-  return openIn(inMemory(given, workdir), workdir, { ...options, durability: options.durability ?? 'os' });
-}
-
-async function openIn(env: Env, workdir: string, options: OpenOptions): Promise<ByteDb> {
-  try {
-    if (options.multiProcess === true) return await (await import('./member-db.js')).openMember(env, workdir, options);
-    const db = await openFor(env, workdir, options, (core) => new ByteDb(env, core.workdir, core.options, core));
-    await flushEmptySegments(db);
-    return db;
-  } catch (error) {
-    if (!(error instanceof LockedError)) throw error;
-    const { isThisProcess, multiProcess } = error.details;
-    const hint = isThisProcess === true ? ALREADY_OPEN : HELD;
-    throw refineHint(error, 'NOKV_LOCKED', multiProcess === true ? HELD_BY_MEMBERS : hint);
-  }
-}
-
-/**
- * Each open adds a WAL segment, and in a database with a change history only a flush removes an empty one. Processes
- * that exit before that flush would pile up segments, each of which takes a memtable at every later open.
- */
-async function flushEmptySegments({ options, parts }: ByteDb): Promise<void> {
-  if (options.readOnly) return;
-  const empty = parts.core.sealed.filter(({ memtable }) => memtable.isEmpty());
-  if (empty.length < EMPTY_SEGMENTS_MAX) return;
-  // A failed flush must not prevent reads. The background work logs and retries it.
-  await parts
-    .background()
-    .flushed()
-    .catch(() => undefined);
+/** Unlike `open`, this function never shares the database with an earlier call. @throws the errors of `open` */
+export async function openBytes(env: Env, workdir: string, options: OpenOptions): Promise<Db> {
+  return byteDbOf(await openBackend(env, workdir, options));
 }

@@ -8,12 +8,11 @@ import { type OpenOptions, resolveOptions } from '../../engine/options.js';
 import { isEncoded, plainOptions, ROOT_ROWS } from '../encoding/call-options.js';
 import type { EncodingOptions } from '../encoding/row-format.js';
 import type { As, Asked, CallEncodings, TypedEncodings } from '../encoding/types.js';
-import type { ByteDb } from './db.js';
-import { openBytes } from './open-bytes.js';
-import { plainDbOf } from './root-host.js';
+import type { DbView } from './db-view.js';
+import { OpenDb } from './db.js';
+import { openBackend } from './open-backend.js';
 import type { RowCalls } from './row-calls.js';
 import { joinShared, openHandle } from './shared-db.js';
-import { TypedDb } from './typed-db.js';
 import type { KeyRange } from './types.js';
 
 /**
@@ -24,7 +23,7 @@ import type { KeyRange } from './types.js';
  * docs/reference/guarantees.md.
  */
 export interface Db<K = Uint8Array, V = Uint8Array>
-  extends RowCalls<K, V>, Omit<ByteDb, keyof RowCalls<unknown, unknown> | 'exportTables'> {
+  extends RowCalls<K, V>, Omit<OpenDb, keyof DbView | 'exportTables'>, Pick<OpenDb, 'format'> {
   /**
    * Writes a consistent snapshot of a range to SST files, for `ingest`. See docs/guides/external-tables.md.
    * @throws NOKV_INVALID, NOKV_CORRUPTION or NOKV_IO. A failed export leaves no files behind.
@@ -57,9 +56,7 @@ export async function openDb(env: Env, workdir: string, given: OpenOptions & Enc
   const options = plainOptions(given) as OpenOptions;
   const { shared, multiProcess } = resolveOptions(options);
   if (shared === true || multiProcess === true) return openHandle(env, workdir, options, given);
-  const db = await openBytes(env, workdir, options);
-  if (!format.isPlain) return new TypedDb(db, format);
-  return format.isRoot ? plainDbOf(db) : db;
+  return new OpenDb(await openBackend(env, workdir, options), format);
 }
 
 /** An adapter's reference to a database that it may share with others. */
@@ -75,6 +72,5 @@ export interface SharedDb {
  */
 export async function openShared(env: Env, workdir: string, options?: OpenOptions): Promise<SharedDb>;
 export async function openShared(env: Env, workdir: string, options?: OpenOptions): Promise<unknown> {
-  const { db, close } = await joinShared(env, workdir, options);
-  return { db: plainDbOf(db), close };
+  return joinShared(env, workdir, options);
 }

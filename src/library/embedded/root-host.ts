@@ -3,16 +3,12 @@
 import type { BatchInput } from '../../base/arguments/types.js';
 import type { Db as EngineDb } from '../../engine/db.js';
 import { checkOperations } from '../../engine/requests.js';
-import { BYTE_ROWS } from '../encoding/call-options.js';
-import type { EncodingGuards } from '../handles/encoding-guards.js';
-import { plainRootOf } from '../handles/root/plain-root.js';
 import type { RootDeletion } from '../handles/root/root-keys.js';
 import type { RootHost } from '../handles/root/root-rows.js';
 import { UnwrittenKeys } from '../handles/root/root-writes.js';
 import { clear } from './clear.js';
 import { count, countRoot } from './count.js';
 import { estimate } from './estimate.js';
-import { lockHostOf } from './lock-host.js';
 
 /** The reads of an embedded database are synchronous, so no step of the root returns a promise. */
 export function rootHostOf(db: EngineDb): RootHost {
@@ -31,9 +27,4 @@ export function rootHostOf(db: EngineDb): RootHost {
       keys === undefined ? count(db, range, options) : countRoot(db, keys, range, options),
     estimate: (range) => estimate(db, range),
   };
-}
-
-/** Returns what a program gets for a database without encodings. */
-export function plainDbOf<D extends EngineDb & { readonly encodingGuards: EncodingGuards }>(db: D): D {
-  return plainRootOf(db, rootHostOf(db), db.encodingGuards, (viewOf) => lockHostOf(db, BYTE_ROWS.prefix, viewOf));
 }

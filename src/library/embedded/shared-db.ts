@@ -14,58 +14,35 @@ import { PACKAGE_VERSION } from '../../base/version.js';
 import { hasDatabase } from '../../engine/files/mode-file.js';
 import { settledPath } from '../../engine/files/settled-path.js';
 import { type OpenOptions, type Options, resolveOptions } from '../../engine/options.js';
-import type { DbParts } from '../../engine/parts.js';
 import { unlockWorkdir } from '../../engine/unlock-workdir.js';
 import { ROOT_ROWS } from '../encoding/call-options.js';
 import type { EncodingOptions } from '../encoding/row-format.js';
-import type { ByteDb } from './db.js';
+import type { BackendDb } from './backend-db.js';
+import { OpenDb } from './db.js';
 import { HandleScope } from './handle-scope.js';
-import { isInMemory, openBytes } from './open-bytes.js';
-import { TypedDb } from './typed-db.js';
+import { isInMemory, openBackend } from './open-backend.js';
 
 /** One user's reference to a shared database. */
-export interface Reference {
-  readonly db: ByteDb;
+interface Reference {
+  readonly db: BackendDb;
   /** Releases this reference, and closes the database if it was the last. Idempotent. */
   readonly close: () => Promise<void>;
 }
 
-/**
- * What `open` returns with the option `shared`. Each handle has its own encodings, and `close` ends only its own use of
- * the database.
- */
-class SharedHandle extends TypedDb {
-  readonly #reference: Reference;
-  readonly #scope: HandleScope;
-  #closing: Promise<void> | undefined;
-
-  constructor(reference: Reference, encodings: EncodingOptions) {
-    const scope = new HandleScope(reference.db);
-    super(scope.db, ROOT_ROWS.with(encodings));
-    this.#reference = reference;
-    this.#scope = scope;
-  }
-
-  /** The adapters for Level and Keyv need the engine's internals, and accept only a database without encodings. */
-  get parts(): DbParts | undefined {
-    return this.format.isPlain ? this.#scope.db.parts : undefined;
-  }
-
-  override close(): Promise<void> {
-    this.#closing ??= this.#scope.close().finally(this.#reference.close);
-    return this.#closing;
-  }
+/** With `release`, the handle has a scope of its own, so that its `close` ends only its own use of the database. */
+function createHandle(db: BackendDb, encodings: EncodingOptions, release?: Reference['close']): OpenDb {
+  return new OpenDb(release === undefined ? db : new HandleScope(db, release).db, ROOT_ROWS.with(encodings));
 }
 
 interface Entry {
-  readonly opened: Promise<ByteDb>;
+  readonly opened: Promise<BackendDb>;
   /** The options of the first user. */
   readonly options: Options;
   /**
-   * The class in the copy of the library that opened the database. Views check their arguments against their own copy's
-   * classes.
+   * The function in the copy of the library that opened the database. Views check their arguments against their own
+   * copy's classes.
    */
-  readonly Handle: typeof SharedHandle;
+  readonly createHandle: typeof createHandle;
   users: number;
   /** Set when the last user has left. */
   closed: Promise<void> | undefined;
@@ -78,8 +55,13 @@ function entries(): Map<string, Entry> {
 }
 
 /** Opens the database or adds a reference to it, whatever its options are. @throws the errors of `open` */
-export function joinShared(env: Env, workdir: string, options: OpenOptions = {}): Promise<Reference> {
-  return join(env, workdir, options, () => undefined);
+export async function joinShared(
+  env: Env,
+  workdir: string,
+  options: OpenOptions = {},
+): Promise<{ readonly db: OpenDb; readonly close: Reference['close'] }> {
+  const reference = await join(env, workdir, options, () => undefined);
+  return { db: reference.createHandle(reference.db, {}), close: reference.close };
 }
 
 /**
@@ -92,7 +74,7 @@ export async function openHandle(
   workdir: string,
   options: OpenOptions,
   encodings: EncodingOptions,
-): Promise<TypedDb> {
+): Promise<OpenDb> {
   const check = (first: Options): void => mustAgree(env, workdir, first, resolveOptions(options));
   const reference = await join(env, workdir, options, check);
   try {
@@ -101,14 +83,14 @@ export async function openHandle(
     await reference.close();
     throw error;
   }
-  return new reference.Handle(reference, encodings);
+  return reference.createHandle(reference.db, encodings, reference.close);
 }
 
 /**
  * Refuses a database that would acknowledge writes to files that are no longer in its workdir. It cannot be closed to
  * make room for the new directory, because its close could write to the files that have taken the place of its own.
  */
-function mustBeInPlace({ fs }: Env, { workdir, parts }: ByteDb): void {
+function mustBeInPlace({ fs }: Env, { workdir, parts }: BackendDb): void {
   if (isInMemory(fs, workdir) || (!parts.core.isDisplaced && hasDatabase(fs, workdir))) return;
   throw new NokvError(
     'NOKV_NOT_FOUND',
@@ -123,7 +105,7 @@ async function join(
   workdir: string,
   options: OpenOptions,
   check: (first: Options) => void,
-): Promise<Reference & Pick<Entry, 'Handle'>> {
+): Promise<Reference & Pick<Entry, 'createHandle'>> {
   const path = isInMemory(env.fs, workdir) ? workdir : settledPath(env.fs, workdir);
   const keyed = withKeys(env, options);
   const table = entries();
@@ -132,14 +114,14 @@ async function join(
   if (found !== undefined) check(found.options);
   const entry = found ?? {
     options: resolveOptions(options),
-    opened: openBytes(env, workdir, options),
-    Handle: SharedHandle,
+    opened: openBackend(env, workdir, options),
+    createHandle,
     users: 0,
     closed: undefined,
   };
   table.set(path, entry);
   entry.users++;
-  let db: ByteDb;
+  let db: BackendDb;
   try {
     db = await entry.opened;
   } catch (error) {
@@ -153,13 +135,13 @@ async function join(
     throw error;
   }
   let closing: Promise<void> | undefined;
-  return { db, close: () => (closing ??= leave(path, entry, db)), Handle: entry.Handle };
+  return { db, close: () => (closing ??= leave(path, entry, db)), createHandle: entry.createHandle };
 }
 
 /**
  * Each user proves its own key. A key with which the database was opened stays good for it after a change of the key.
  */
-function mustHaveKey(user: Env, { parts: { env }, workdir }: ByteDb): void {
+function mustHaveKey(user: Env, { parts: { env }, workdir }: BackendDb): void {
   const keys = keysOf(user, 'encryptionKey');
   const { encryption, fs } = env;
   if (keys.length === 0 && encryption === undefined) return;
@@ -167,7 +149,7 @@ function mustHaveKey(user: Env, { parts: { env }, workdir }: ByteDb): void {
   unlockWorkdir({ ...user, fs: fs.plain ?? fs }, workdir);
 }
 
-async function leave(path: string, entry: Entry, db: ByteDb): Promise<void> {
+async function leave(path: string, entry: Entry, db: BackendDb): Promise<void> {
   entry.users--;
   if (entry.users > 0) return;
   entry.closed = db.close().finally(() => entries().delete(path));

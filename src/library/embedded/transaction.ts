@@ -1,18 +1,15 @@
 /**
- * The transactions that programs use. `ByteTransaction` adds per-call encodings and collections to the engine's
- * transaction. `DbTransactionView` is a view of it with fixed encodings.
+ * The transactions of an embedded database. Programs get a `DbTransactionView`. It holds a `ByteTransaction`, which is
+ * the engine's transaction with the further calls that defined collections and recorded encodings need.
  */
 
-import type { Key, RowEntry, Value } from '../../base/arguments/types.js';
+import type { Key, RowEntry } from '../../base/arguments/types.js';
 import { ClosedError } from '../../base/errors.js';
-import { forwardMethods } from '../../base/forward-methods.js';
 import { settleLayout } from '../../base/object-layout.js';
 import { isLayered } from '../../base/rows/transaction-layer.js';
 import type { BatchOperation } from '../../engine/batch.js';
-import { mustBeMeant } from '../../engine/key-range.js';
 import type { DbParts } from '../../engine/parts.js';
 import type { Snapshot } from '../../engine/read-state/snapshot.js';
-import type { Scan } from '../../engine/read/scan.js';
 import { visitRows } from '../../engine/read/visit-rows.js';
 import { checkOperations } from '../../engine/requests.js';
 import {
@@ -20,18 +17,14 @@ import {
   type TransactionHost,
   type TransactionParts,
   type TransactionSettings,
-  type TxnDeleteOptions,
-  type TxnPutOptions,
-  type TxnReadOptions,
   type TxnScanOptions,
 } from '../../engine/txn/transaction.js';
-import { BYTE_ROWS, type CallOptions, isEncoded, rangeOptions } from '../encoding/call-options.js';
-import { overrideEncodedMethods } from '../encoding/encoded-methods.js';
+import { type CallOptions, rangeOptions } from '../encoding/call-options.js';
 import type { RunningCheck } from '../encoding/encoding-record.js';
 import type { RowFormat } from '../encoding/row-format.js';
 import { RootTransaction } from '../handles/root/root-rows.js';
 import { UnwrittenKeys } from '../handles/root/root-writes.js';
-import { TRANSACTION_VIEW_CALLS, TransactionView } from '../handles/transaction-view.js';
+import { TransactionView } from '../handles/transaction-view.js';
 import { notACollection } from '../indexes/format/layout.js';
 import { EMBEDDED_BACKEND } from './embedded-backend.js';
 import { conditionsOf } from './record-store.js';
@@ -44,17 +37,10 @@ export interface Place {
   mustBeOf(parts: TransactionParts): void;
 }
 
-/** A call without encodings goes straight to the engine's transaction. */
 export class ByteTransaction extends EngineTransaction {
   readonly #parts: TransactionParts;
   #lateTtls: ReadonlyMap<string, number> | undefined = undefined;
   #checks: Set<RunningCheck> | undefined = undefined;
-
-  static {
-    // The hottest methods are written out below. A shared override would add about 20 ns to each call.
-    overrideEncodedMethods(this, (transaction) => transaction.#view);
-    forwardMethods(this, TRANSACTION_VIEW_CALLS, (transaction) => transaction.#view);
-  }
 
   constructor(parts: TransactionParts, host: TransactionHost, snapshot: Snapshot, settings: TransactionSettings) {
     super(parts, host, snapshot, settings);
@@ -65,10 +51,6 @@ export class ByteTransaction extends EngineTransaction {
   /** @internal */
   get unwrittenKeys(): UnwrittenKeys {
     return UnwrittenKeys.of(this.#parts.reader);
-  }
-
-  get #view(): DbTransactionView {
-    return new DbTransactionView(this, BYTE_ROWS);
   }
 
   in(place: Place): DbTransactionView {
@@ -87,7 +69,7 @@ export class ByteTransaction extends EngineTransaction {
 
   /** Like `getMany`, but with the version and the expiry time of each row. @internal */
   getEntries(keys: readonly Key[]): (RowEntry | undefined)[] {
-    return keys.map((key) => super.getEntry(key));
+    return keys.map((key) => this.getEntry(key));
   }
 
   /** Visits the rows of the snapshot that have a prefix, without adding them to the read set. @internal */
@@ -99,7 +81,7 @@ export class ByteTransaction extends EngineTransaction {
 
   /** Visits the rows that a scan of the range returns. @internal */
   visitRange(range: TxnScanOptions, visit: (key: Uint8Array, value: Uint8Array) => void): void {
-    for (const { key, value } of super.scan(range)) visit(key, value);
+    for (const { key, value } of this.scan(range)) visit(key, value);
   }
 
   /**
@@ -107,8 +89,8 @@ export class ByteTransaction extends EngineTransaction {
    * delete. @internal
    */
   delAnyVersion(key: Key): void {
-    const version = super.getEntry(key)?.version ?? 0;
-    super.del(key, version > this.snapshot.seq ? { version } : undefined);
+    const version = this.getEntry(key)?.version ?? 0;
+    this.del(key, version > this.snapshot.seq ? { version } : undefined);
   }
 
   /**
@@ -133,41 +115,6 @@ export class ByteTransaction extends EngineTransaction {
       const ttlMs = ttls.get(Buffer.from(operation.key).toString('latin1'));
       return ttlMs === undefined ? operation : { ttlMs, ...operation };
     });
-  }
-
-  override get(key: Key, options?: TxnReadOptions): Uint8Array | undefined {
-    if (!isEncoded(options)) return super.get(key, options);
-    return this.#view.get(key, options) as Uint8Array | undefined;
-  }
-
-  override getEntry(key: Key, options?: TxnReadOptions): RowEntry | undefined {
-    if (!isEncoded(options)) return super.getEntry(key, options);
-    return this.#view.getEntry(key, options) as RowEntry | undefined;
-  }
-
-  override has(key: Key, options?: TxnReadOptions): boolean {
-    return isEncoded(options) ? (this.#view.has(key, options) as boolean) : super.has(key, options);
-  }
-
-  override put(key: Key, value: Value, options?: TxnPutOptions): void {
-    if (isEncoded(options)) this.#view.put(key, value, options);
-    else super.put(key, value, options);
-  }
-
-  override del(key: Key, options?: TxnDeleteOptions): void {
-    if (isEncoded(options)) this.#view.del(key, options);
-    else super.del(key, options);
-  }
-
-  override clear(range: object = {}, options?: Pick<TxnDeleteOptions, 'version'>): void {
-    mustBeMeant(range);
-    if (isEncoded(range)) this.#view.clear(range, options);
-    else super.clear(range, options);
-  }
-
-  override scan(options?: TxnScanOptions): Scan {
-    if (!isEncoded(options)) return super.scan(options);
-    return this.#view.scan(options) as Scan;
   }
 }
 
@@ -196,11 +143,12 @@ export class DbTransactionView extends TransactionView<ByteTransaction> {
     this.rows.dependOn(check);
   }
 
-  iterator(options?: CallOptions): DecodedIterator {
+  iterator(options?: CallOptions): unknown {
     const format = this.formatOf(options);
-    const range = rangeOptions(format, options);
-    const iterator = this.rows.iterator(range);
-    return new DecodedIterator(format.isRoot ? this.root.hidingForeign(iterator, range) : iterator, format);
+    const isPlain = this.isPlainCall(options);
+    const range = isPlain ? options : rangeOptions(format, options);
+    const iterator = this.ownRowsOf(this.rows.iterator(range), range, format.isRoot);
+    return isPlain ? iterator : new DecodedIterator(iterator, format);
   }
 
   protected get root(): RootTransaction {

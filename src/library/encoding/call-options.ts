@@ -34,12 +34,8 @@ export function hasFilter(range: unknown): range is object {
   return typeof range === 'object' && range !== null && 'filter' in range;
 }
 
-/** Returns true if a batch or one of its operations names an encoding or a collection. */
-export function isEncodedBatch(operations: readonly unknown[], options: unknown): boolean {
-  return isEncoded(options) || (Array.isArray(operations) && operations.some(isPlaced));
-}
-
-function isPlaced(operation: unknown): boolean {
+/** Returns true if an operation of a batch names an encoding or a collection. */
+export function isPlaced(operation: unknown): boolean {
   if (typeof operation !== 'object' || operation === null) return false;
   return 'in' in operation || isEncoded(operation);
 }
@@ -67,10 +63,14 @@ export function atomicOptions(format: RowFormat, options: CallOptions = {}): obj
   return { [NUMBER_FORMAT]: format.numbers, ...plainOptions(options) };
 }
 
+/** True if an operation of a batch is an `add`, `min` or `max`. */
+export function isCounter(operation: unknown): boolean {
+  return isAtomicOperator((operation as Operation | null | undefined)?.type);
+}
+
 /** True if an operation of a batch is an `add`, `min` or `max` on byte values. @throws TypeError for a bad encoding */
 export function isByteCounter(operation: unknown, format: RowFormat, batchOptions: object | undefined): boolean {
-  if (!isAtomicOperator((operation as Operation | null | undefined)?.type)) return false;
-  return callFormat(callFormat(format, batchOptions), operation as object).hasByteCounters;
+  return isCounter(operation) && callFormat(callFormat(format, batchOptions), operation as object).hasByteCounters;
 }
 
 export function hasBounds(range: object | undefined): boolean {

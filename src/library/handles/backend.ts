@@ -45,17 +45,19 @@ export interface LocalReads extends ByteReads {
   getManyAsync(keys: readonly Key[], options?: object): Promise<Found[]>;
 }
 
-/** The calls that handles and transactions share. A transaction's writes do not return promises. */
-export interface ByteRows extends ByteReads {
-  /** @internal */
-  readonly strayWrites: StrayWrites;
-  getEntry(key: Key, options?: object): Awaitable<RowEntry | undefined>;
+/** The writes that handles and transactions share. A transaction's writes do not return promises. */
+export interface ByteWrites {
   put(key: Key, value: Value, options?: object): unknown;
   add(key: Key, operand: number, options?: object): unknown;
   min(key: Key, operand: number, options?: object): unknown;
   max(key: Key, operand: number, options?: object): unknown;
   del(key: Key, options?: object): unknown;
   deleteRange(start: Key, end: Key, options?: object): unknown;
+}
+
+export interface ByteRows extends ByteReads, ByteWrites {
+  readonly strayWrites: StrayWrites;
+  getEntry(key: Key, options?: object): Awaitable<RowEntry | undefined>;
 }
 
 export interface ByteTransaction extends ByteRows {
@@ -77,7 +79,7 @@ export interface ByteTransaction extends ByteRows {
 /** A database or a client, whose transactions have the type `X`. */
 export interface ByteHandle<X> extends ByteRows {
   batch(operations: readonly BatchInput[], options?: object): Promise<void>;
-  watch(options: object): Watch;
+  watch(options?: object): Watch;
   snapshot(): unknown;
   begin(options?: object): X;
   transaction(fn: (transaction: X) => unknown, options?: object): Promise<unknown>;

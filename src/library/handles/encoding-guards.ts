@@ -125,6 +125,8 @@ class Guard implements FormatGuard {
   /** True if this guard is the `counters` of another one. */
   readonly isOfCounters: boolean;
   readonly #guards: EncodingGuards;
+  /** True for a root without built-in encodings, which has nothing to check or to record. */
+  readonly #fitsAnyRecord: boolean;
   #counters: Guard | undefined = undefined;
   /** The running checks, by their argument `isStoring`. */
   readonly #running = new Map<boolean, RunningCheck>();
@@ -135,6 +137,8 @@ class Guard implements FormatGuard {
     this.prefix = prefix;
     this.wanted = wanted;
     this.isOfCounters = isOfCounters;
+    this.#fitsAnyRecord = prefix.length === 0 && !isOfCounters && isEmptyRecord(wanted);
+    this.pass(false, false);
   }
 
   get counters(): Guard {
@@ -142,8 +146,8 @@ class Guard implements FormatGuard {
   }
 
   pass(isReadable: boolean, isWritable: boolean): void {
-    this.isReadable = isReadable;
-    this.isWritable = isWritable;
+    this.isReadable = isReadable || this.#fitsAnyRecord;
+    this.isWritable = isWritable || this.#fitsAnyRecord;
   }
 
   check(isStoring: boolean): RunningCheck | undefined {

@@ -2,13 +2,15 @@
  * The view of an embedded database or a cluster client on one key space: its top level or a collection. All views of a
  * database delegate to the same byte-level handle, so batches and transactions that span several views are atomic.
  *
+ * Each write first asks `strayWrites` whether to refuse it, and returns that refusal itself (stray-writes.ts).
+ *
  * A call that builds on other calls is written here, once for all handles. docs/internals/calls.md lists the steps.
  */
 
 import { isConditional, rejectedWith } from '../../base/arguments/checks.js';
 import { checkNames } from '../../base/arguments/option-names.js';
-import { guardWrites } from '../../base/arguments/stray-writes.js';
 import type { BatchInput, Key, WriteOptions } from '../../base/arguments/types.js';
+import type { Watch } from '../../base/rows/change.js';
 import { type AtomicOperator, isAtomicOperator } from '../../base/rows/row-update.js';
 import { definedPlaceIn, isDefinedPlace } from '../../base/rows/transaction-layer.js';
 import { type LoneAttempt, modifyRow } from '../../engine/concurrency/modify.js';
@@ -20,7 +22,9 @@ import {
   ENCODING_NAMES,
   hasFilter,
   isByteCounter,
+  isCounter,
   isEncoded,
+  isPlaced,
   plainOptions,
   rangeOptions,
   storedOperations,
@@ -50,22 +54,18 @@ import { run } from './root/steps.js';
 import { allDone, RowView } from './row-view.js';
 import type { TransactionView } from './transaction-view.js';
 
-/** The calls that only a view implements. A database or client without encodings forwards them to a view of itself. */
-export const HANDLE_VIEW_CALLS = [
-  ...['page', 'find', 'live', 'modify'],
-  ...['collection', 'collections', 'define', 'recordEncodings'],
-] as const;
-
 type Body<X extends ByteTransaction> = (transaction: TransactionView<X>) => unknown;
 
 /** `H` is the type of the byte-level handle, and `X` that of its transactions. */
 export abstract class HandleView<H extends ByteHandle<X>, X extends ByteTransaction> extends RowView<H> {
+  #root: RootHandle | undefined = undefined;
+
   /** @internal */
   abstract get indexHost(): IndexHost;
   /** @internal */
   abstract get liveHost(): LiveHost;
-  /** The calls on stored keys that differ between an embedded database and a cluster. */
-  protected abstract get host(): RootHost;
+  /** Returns the calls on stored keys that differ between an embedded database and a cluster. */
+  protected abstract rootHost(): RootHost;
   protected abstract lockHost(): LockHost<TransactionView<X>>;
   /** Returns the view of a transaction on the rows of this view. */
   protected abstract viewOf(transaction: X): TransactionView<X>;
@@ -91,19 +91,16 @@ export abstract class HandleView<H extends ByteHandle<X>, X extends ByteTransact
   /** Returns a stand-in for the first transaction of a `modify`. Only an embedded database has this method. */
   protected loneAttempt?(): LoneAttempt;
 
-  static {
-    const writes = ['add', 'min', 'max', 'del', 'deleteRange', 'batch', 'modify', 'clear', 'recordEncodings'] as const;
-    guardWrites(this, writes, (view) => (view.rows as ByteHandle<unknown>).strayWrites);
-  }
-
   protected override get root(): RootHandle {
-    return new RootHandle(this.rows, this.host);
+    return (this.#root ??= new RootHandle(this.rows, this.rootHost()));
   }
 
   override put(key: unknown, value: unknown, options?: CallOptions): Promise<void> {
-    const refused = this.rows.strayWrites.refuse('put');
-    if (refused !== undefined) return refused;
-    return promised(() => this.naming(super.put(key, value, options), options));
+    try {
+      return this.rows.strayWrites.refuse('put') ?? this.#naming(super.put(key, value, options), options);
+    } catch (error) {
+      return rejectedWith(error);
+    }
   }
 
   protected override atomic(
@@ -112,58 +109,85 @@ export abstract class HandleView<H extends ByteHandle<X>, X extends ByteTransact
     operand: number,
     options: CallOptions | undefined,
   ): unknown {
-    return promised(() => super.atomic(type, key, operand, options));
+    try {
+      return this.rows.strayWrites.refuse(type) ?? super.atomic(type, key, operand, options);
+    } catch (error) {
+      return rejectedWith(error);
+    }
   }
 
   override del(key: unknown, options?: CallOptions): Promise<void> {
-    return promised(() => this.naming(super.del(key, options), options));
+    try {
+      return this.rows.strayWrites.refuse('del') ?? this.#naming(super.del(key, options), options);
+    } catch (error) {
+      return rejectedWith(error);
+    }
   }
 
   /**
    * Makes the error of a conditional write name the decoded key. Other writes keep the promise that their write group
    * shares.
    */
-  protected naming(write: unknown, options: CallOptions | undefined): unknown {
-    if (typeof options !== 'object' || options === null || !isConditional(options as object)) return write;
-    return new UsedFormats().add(this.formatOf(options)).naming(write as Promise<void>);
+  #naming(write: unknown, options: CallOptions | undefined): Promise<void> {
+    const written = write as Promise<void>;
+    if (this.isPlainCall(options) || typeof options !== 'object' || options === null) return written;
+    return isConditional(options as object) ? new UsedFormats().add(this.formatOf(options)).naming(written) : written;
   }
 
   override deleteRange(start: unknown, end: unknown, options?: CallOptions): Promise<void> {
-    return promised(() => super.deleteRange(start, end, options));
+    try {
+      return this.rows.strayWrites.refuse('deleteRange') ?? (super.deleteRange(start, end, options) as Promise<void>);
+    } catch (error) {
+      return rejectedWith(error);
+    }
   }
 
   /**
    * An operation with `in` applies to that collection. Any other applies to this view, with the encodings in `options`.
    */
   batch(operations: readonly unknown[], options?: WriteOptions & CallOptions): Promise<void> {
-    return promised(() => {
-      const used = new UsedFormats();
-      let shared: Set<object> | undefined;
-      const onRoot = (one: object): void => {
-        if (mayTouchShared(one)) (shared ??= new Set()).add(one);
+    try {
+      if (this.#isPlainBatch(operations, options)) return this.rows.batch(operations as BatchInput[], options);
+      return this.rows.strayWrites.refuse('batch') ?? this.#encodedBatch(operations, options);
+    } catch (error) {
+      return rejectedWith(error);
+    }
+  }
+
+  /** True if the backend can take the operations as they are, without a copy or a check of the recorded encodings. */
+  #isPlainBatch(operations: readonly unknown[], options: CallOptions | undefined): boolean {
+    if (!this.isPlainCall(options) || !Array.isArray(operations) || operations.some(isPlaced)) return false;
+    const { isRoot, guard } = this.format;
+    return !isRoot || (!operations.some(mayTouchShared) && (guard.counters.isReadable || !operations.some(isCounter)));
+  }
+
+  #encodedBatch(operations: readonly unknown[], options: CallOptions | undefined): Promise<void> {
+    const used = new UsedFormats();
+    let shared: Set<object> | undefined;
+    const onRoot = (one: object): void => {
+      if (mayTouchShared(one)) (shared ??= new Set()).add(one);
+    };
+    const encode = (plain: readonly unknown[]): readonly unknown[] =>
+      storedOperations(plain, callFormat(this.format, options), (place) => this.formatIn(place), used, onRoot);
+    const defined = definedPlaceIn(operations);
+    const stored = defined === undefined ? (encode(operations) as BatchInput[]) : [];
+    const checks = this.checksOf(operations, options);
+    const write = (conditions?: readonly BatchInput[]): Promise<void> => {
+      if (defined === undefined) {
+        const all = conditions === undefined ? stored : [...stored, ...conditions];
+        if (shared === undefined) return this.rows.batch(all, plainOptions(options));
+        return this.root.mixedBatch(all, shared, plainOptions(options));
+      }
+      const expand = (all: readonly unknown[]): readonly unknown[] =>
+        shared === undefined ? all : this.root.storedWrites(all as BatchInput[], shared);
+      const caller = {
+        host: this.indexHost,
+        encode: (plain: readonly unknown[]) => [...expand(encode(plain)), ...(conditions ?? [])],
+        checked: checks && allDone(checks),
       };
-      const encode = (plain: readonly unknown[]): readonly unknown[] =>
-        storedOperations(plain, callFormat(this.format, options), (place) => this.formatIn(place), used, onRoot);
-      const defined = definedPlaceIn(operations);
-      const stored = defined === undefined ? (encode(operations) as BatchInput[]) : [];
-      const checks = this.checksOf(operations, options);
-      const write = (conditions?: readonly BatchInput[]): Promise<void> => {
-        if (defined === undefined) {
-          const all = conditions === undefined ? stored : [...stored, ...conditions];
-          if (shared === undefined) return this.rows.batch(all, plainOptions(options));
-          return this.root.mixedBatch(all, shared, plainOptions(options));
-        }
-        const expand = (all: readonly unknown[]): readonly unknown[] =>
-          shared === undefined ? all : this.root.storedWrites(all as BatchInput[], shared);
-        const caller = {
-          host: this.indexHost,
-          encode: (plain: readonly unknown[]) => [...expand(encode(plain)), ...(conditions ?? [])],
-          checked: checks && allDone(checks),
-        };
-        return defined.writeBatch(caller, operations, plainOptions(options));
-      };
-      return used.naming(checks === undefined ? write() : this.batchAfter(checks, write));
-    });
+      return defined.writeBatch(caller, operations, plainOptions(options));
+    };
+    return used.naming(checks === undefined ? write() : this.batchAfter(checks, write));
   }
 
   /** Checks the plain key spaces of a batch against their records. Returns the checks that are still running. */
@@ -187,7 +211,11 @@ export abstract class HandleView<H extends ByteHandle<X>, X extends ByteTransact
     return checks;
   }
 
-  async modify(key: unknown, fn: (value: unknown) => unknown, options?: CallOptions): Promise<unknown> {
+  modify(key: unknown, fn: (value: unknown) => unknown, options?: CallOptions): Promise<unknown> {
+    return this.rows.strayWrites.refuse('modify') ?? this.#modify(key, fn, options);
+  }
+
+  async #modify(key: unknown, fn: (value: unknown) => unknown, options: CallOptions | undefined): Promise<unknown> {
     const format = this.formatOf(options);
     const row = plainRow(this.rows.strayWrites, format, key);
     const check = this.format.guard.check(format === this.format);
@@ -199,10 +227,11 @@ export abstract class HandleView<H extends ByteHandle<X>, X extends ByteTransact
     return modifyRow<X>(transact, row, fn, plainOptions(options), this.loneAttempt?.());
   }
 
-  watch(options?: CallOptions): DecodedWatch {
+  watch(options?: CallOptions): Watch<unknown> {
     const format = this.formatOf(options);
-    const watch = (format.isRoot ? this.root : this.rows).watch(rangeOptions(format, options));
-    return new DecodedWatch(watch, format, this.format.guard.check(false)?.done);
+    const rows = format.isRoot ? this.root : this.rows;
+    if (this.isPlainCall(options)) return rows.watch(options);
+    return new DecodedWatch(rows.watch(rangeOptions(format, options)), format, this.format.guard.check(false)?.done);
   }
 
   count(range?: object, options?: object): Promise<number> {
@@ -214,24 +243,28 @@ export abstract class HandleView<H extends ByteHandle<X>, X extends ByteTransact
   protected async countKeys(range: object = {}, options?: object): Promise<number> {
     const isRoot = this.formatOf(range).isRoot;
     const stored = storedRange(this.format, range);
-    return isRoot ? this.root.countKeys(stored, options) : this.host.count(stored, options);
+    return isRoot ? this.root.countKeys(stored, options) : this.root.host.count(stored, options);
   }
 
   estimate(range: object = {}): unknown {
     try {
       const isRoot = this.formatOf(range).isRoot;
       const stored = storedRange(this.format, range);
-      return isRoot ? this.root.estimateKeys(stored) : this.host.estimate(stored);
+      return isRoot ? this.root.estimateKeys(stored) : this.root.host.estimate(stored);
     } catch (error) {
       return this.failedRead(error);
     }
   }
 
-  async clear(range: object = {}, options?: object): Promise<void> {
+  clear(range: object = {}, options?: object): Promise<void> {
+    return this.rows.strayWrites.refuse('clear') ?? this.#clear(range, options);
+  }
+
+  async #clear(range: object, options: object | undefined): Promise<void> {
     mustBeMeant(range);
     const isRoot = this.formatOf(range).isRoot;
     const stored = storedRange(this.format, range);
-    return isRoot ? this.root.clearKeys(stored, options) : this.host.clear(stored, options);
+    return isRoot ? this.root.clearKeys(stored, options) : this.root.host.clear(stored, options);
   }
 
   /** Returns the names of the non-empty collections directly inside this view. Reads one or two rows of each. */
@@ -314,7 +347,7 @@ export abstract class HandleView<H extends ByteHandle<X>, X extends ByteTransact
   }
 
   recordEncodings(): Promise<void> {
-    return this.guards.replace(this.format);
+    return this.rows.strayWrites.refuse('recordEncodings') ?? this.guards.replace(this.format);
   }
 }
 
@@ -322,13 +355,4 @@ export abstract class HandleView<H extends ByteHandle<X>, X extends ByteTransact
 export function afterCheck<T>(checked: Promise<unknown>, result: Promise<T>): Promise<T> {
   result.catch(() => undefined);
   return checked.then(() => result);
-}
-
-/** Runs `call` and turns a synchronous exception into a rejection. */
-function promised(call: () => unknown): Promise<void> {
-  try {
-    return call() as Promise<void>;
-  } catch (error) {
-    return rejectedWith(error);
-  }
 }

@@ -1,7 +1,9 @@
 /**
  * Applies a key prefix and encodings to the rows of an embedded database, a cluster client or a transaction of either.
- * Each method encodes its arguments, calls the byte-level method and decodes the result. Keys and values are `unknown`
- * here, because programs see a view only through the interfaces in src/library/embedded and src/library/client/typed.
+ * Each method encodes its arguments, calls the byte-level method and decodes the result. A plain call, which has no
+ * prefix and no encodings, passes its arguments and its result on unchanged, and allocates nothing here.
+ *
+ * Keys and values are `unknown`, because programs see a view only through the public interfaces.
  */
 
 import { checkKeys, rejectedWith } from '../../base/arguments/checks.js';
@@ -14,6 +16,7 @@ import {
   atomicOptions,
   callFormat,
   type CallOptions,
+  isEncoded,
   plainOptions,
   rangeOptions,
   writeOptions,
@@ -23,7 +26,7 @@ import type { RowFormat } from '../encoding/row-format.js';
 import { findRows } from '../queries/key-lists.js';
 import { type PagePlan, planPage } from '../queries/page-plan.js';
 import type { RowSource } from '../queries/row-source.js';
-import type { Backend, ByteReads, ByteRows, Found, LocalReads } from './backend.js';
+import type { Backend, ByteReads, ByteRows, ByteWrites, Found, LocalReads } from './backend.js';
 import { mayReachShared, RootReads, type RootRows } from './root/root-rows.js';
 import { mayBeShared } from './root/root-writes.js';
 
@@ -32,15 +35,21 @@ export class ReadingView<R extends ByteReads> {
   readonly format: RowFormat;
   protected readonly rows: R;
   protected readonly backend: Backend;
+  readonly #isPlain: boolean;
 
   constructor(rows: R, format: RowFormat, backend: Backend) {
     this.rows = rows;
     this.format = format;
     this.backend = backend;
+    this.#isPlain = format.isPlain;
   }
 
   get(key: unknown, options?: CallOptions): unknown {
-    if (this.backend.isAsync) return this.getLater('get', key, options);
+    if (this.isPlainCall(options)) return this.rows.get(key as Key, options);
+    return this.backend.isAsync ? this.getLater('get', key, options) : this.#getNow(key, options);
+  }
+
+  #getNow(key: unknown, options: CallOptions | undefined): unknown {
     const rows = this.rows as R & LocalReads;
     const format = this.formatOf(options);
     const stored = format.keyOf(key);
@@ -76,15 +85,18 @@ export class ReadingView<R extends ByteReads> {
     keys: readonly unknown[],
     options: CallOptions | undefined,
   ): Awaitable<unknown[]> {
+    const rows = this.rows as ByteReads as LocalReads;
+    if (this.isPlainCall(options)) return rows[method](keys as readonly Key[], options);
     const format = this.formatOf(options);
     const given = checkKeys(keys as readonly Key[]);
     const stored = given.map((key) => format.keyOf(key));
-    return decoded((this.rows as ByteReads as LocalReads)[method](stored, plainOptions(options)), (values) =>
+    return decoded(rows[method](stored, plainOptions(options)), (values) =>
       values.map((found, i) => found && format.valueFrom(found, given[i])),
     );
   }
 
   has(key: unknown, options?: CallOptions): Awaitable<boolean> {
+    if (this.isPlainCall(options)) return this.rows.has(key as Key, options);
     try {
       return this.rows.has(this.formatOf(options).keyOf(key), plainOptions(options));
     } catch (error) {
@@ -93,6 +105,7 @@ export class ReadingView<R extends ByteReads> {
   }
 
   scan(options?: CallOptions): unknown {
+    if (this.isPlainCall(options)) return this.scanStored(options, this.format.isRoot);
     const format = this.formatOf(options);
     const scan = this.scanStored(rangeOptions(format, options), format.isRoot);
     return this.backend.decodeScan(scan, format, (options as ScanOptions | undefined)?.keysOnly === true);
@@ -114,9 +127,18 @@ export class ReadingView<R extends ByteReads> {
     throw error;
   }
 
-  protected scanStored(options: object, isRoot: boolean): unknown {
-    const scan = this.openScan(options);
-    return isRoot && mayReachShared(options) ? this.root.hidingForeign(scan, options) : scan;
+  /** True if neither the view nor the call has a prefix or an encoding. The backend then validates the arguments. */
+  protected isPlainCall(options: CallOptions | undefined): boolean {
+    return this.#isPlain && (options === undefined || !isEncoded(options));
+  }
+
+  protected scanStored(options: object | undefined, isRoot: boolean): unknown {
+    return this.ownRowsOf(this.openScan(options), options, isRoot);
+  }
+
+  /** Makes a new byte-level scan or iterator of the root skip the rows of collections and locks. */
+  protected ownRowsOf<C>(cursor: C, options: object | undefined, isRoot: boolean): C {
+    return isRoot && mayReachShared(options) ? this.root.hidingForeign(cursor, options) : cursor;
   }
 
   /** The byte-level calls that leave out the rows of collections and locks. */
@@ -125,7 +147,7 @@ export class ReadingView<R extends ByteReads> {
   }
 
   /** Opens a byte-level scan. */
-  protected openScan(options: object): unknown {
+  protected openScan(options: object | undefined): unknown {
     return this.rows.scan(options);
   }
 
@@ -148,9 +170,9 @@ export class ReadingView<R extends ByteReads> {
 }
 
 /** A call that stores one row, with the arguments of the byte-level method. */
-export type StoredWrite = { readonly format: RowFormat } & (
-  | { readonly type: 'put'; readonly key: Key; readonly value: Value; readonly options: object | undefined }
-  | { readonly type: AtomicOperator; readonly key: Key; readonly value: number; readonly options: object }
+export type StoredWrite = { readonly format: RowFormat; readonly key: Key; readonly options: object | undefined } & (
+  | { readonly type: 'put'; readonly value: Value }
+  | { readonly type: AtomicOperator; readonly value: number }
 );
 
 export abstract class RowView<R extends ByteRows> extends ReadingView<R> {
@@ -160,7 +182,7 @@ export abstract class RowView<R extends ByteRows> extends ReadingView<R> {
   protected abstract override get root(): RootRows;
 
   /** Returns the byte-level calls for a write of a stored key, or for a range delete that ends at it. */
-  protected writerOf(format: RowFormat, key: Key, options: object | undefined): ByteRows {
+  protected writerOf(format: RowFormat, key: Key, options: object | undefined): ByteWrites {
     return format.isRoot && mayBeShared(key, options) ? this.root : this.rows;
   }
 
@@ -180,7 +202,9 @@ export abstract class RowView<R extends ByteRows> extends ReadingView<R> {
   }
 
   getAsync(key: unknown, options?: CallOptions): unknown {
-    return this.backend.isAsync ? this.get(key, options) : this.getLater('getAsync', key, options);
+    if (this.backend.isAsync) return this.get(key, options);
+    if (this.isPlainCall(options)) return (this.rows as ByteReads as LocalReads).getAsync(key as Key, options);
+    return this.getLater('getAsync', key, options);
   }
 
   async getManyAsync(keys: readonly unknown[], options?: CallOptions): Promise<unknown[]> {
@@ -188,6 +212,7 @@ export abstract class RowView<R extends ByteRows> extends ReadingView<R> {
   }
 
   getEntry(key: unknown, options?: CallOptions): unknown {
+    if (this.isPlainCall(options)) return this.rows.getEntry(key as Key, options);
     try {
       const format = this.formatOf(options);
       const entry = this.rows.getEntry(format.keyOf(key), plainOptions(options));
@@ -220,8 +245,9 @@ export abstract class RowView<R extends ByteRows> extends ReadingView<R> {
 
   protected atomic(type: AtomicOperator, key: unknown, operand: number, options: CallOptions | undefined): unknown {
     const format = this.formatOf(options);
-    const stored = format.keyOf(key);
-    const plain = atomicOptions(format, options);
+    const isPlain = this.isPlainCall(options);
+    const stored = isPlain ? (key as Key) : format.keyOf(key);
+    const plain = isPlain ? options : atomicOptions(format, options);
     const { guard } = this.format;
     const check = format.hasByteCounters ? guard.counters.check(false) : undefined;
     if (guard.isWritable && !check) return this.writerOf(format, stored, plain)[type](stored, operand, plain);
@@ -229,6 +255,9 @@ export abstract class RowView<R extends ByteRows> extends ReadingView<R> {
   }
 
   put(key: unknown, value: unknown, options?: CallOptions): unknown {
+    if (this.isPlainCall(options)) {
+      return this.writerOf(this.format, key as Key, options).put(key as Key, value as Value, options);
+    }
     const format = this.formatOf(options);
     const stored = format.keyOf(key);
     const encoded = format.valueOf(value, key);
@@ -238,6 +267,7 @@ export abstract class RowView<R extends ByteRows> extends ReadingView<R> {
   }
 
   del(key: unknown, options?: CallOptions): unknown {
+    if (this.isPlainCall(options)) return this.writerOf(this.format, key as Key, options).del(key as Key, options);
     const format = this.formatOf(options);
     const stored = format.keyOf(key);
     return this.writerOf(format, stored, options).del(stored, writeOptions(format, key, options));
@@ -245,7 +275,9 @@ export abstract class RowView<R extends ByteRows> extends ReadingView<R> {
 
   deleteRange(start: unknown, end: unknown, options?: CallOptions): unknown {
     const format = this.formatOf(options);
-    const [first, last] = [format.keyOf(start), format.keyOf(end)];
+    const [first, last] = this.isPlainCall(options)
+      ? [start as Key, end as Key]
+      : [format.keyOf(start), format.keyOf(end)];
     return this.writerOf(format, last, options).deleteRange(first, last, plainOptions(options));
   }
 }

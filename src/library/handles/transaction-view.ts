@@ -11,9 +11,6 @@ import { plainRow } from './modified-row.js';
 import type { RootTransaction } from './root/root-rows.js';
 import { RowView, type StoredWrite } from './row-view.js';
 
-/** The calls that only a view implements. A transaction without encodings forwards them to a view of itself. */
-export const TRANSACTION_VIEW_CALLS = ['page', 'find', 'modify'] as const;
-
 export abstract class TransactionView<X extends ByteTransaction> extends RowView<X> {
   constructor(rows: X, format: RowFormat, backend: Backend) {
     super(rows, format, backend);

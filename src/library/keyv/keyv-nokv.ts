@@ -338,7 +338,8 @@ function sharedAdapter(action: string): TypeError {
 
 /** True for a database without encodings. It may be a shared handle, or come from another copy of the library. */
 function isByteDb(place: unknown): place is Db {
-  return (place as Partial<Db> | null | undefined)?.parts !== undefined;
+  const db = place as Partial<Db> | null | undefined;
+  return db?.engine !== undefined && db.format?.isPlain === true;
 }
 
 function urlOf(place: string | DatabaseRows): string {

@@ -297,7 +297,7 @@ export class Level<K = string, V = string> extends AbstractLevel<Data, K, V> {
     if (checked.some(({ key }) => mayBeShared(key, undefined))) {
       return db.batch(checked.map(inputOf), syncOptionsOf(options)).catch(rethrow);
     }
-    return db.commit(checked, syncOptionsOf(options)?.durability ?? db.options.durability).catch(rethrow);
+    return db.engine.commit(checked, syncOptionsOf(options)?.durability ?? db.options.durability).catch(rethrow);
   }
 
   /** @internal */

@@ -103,7 +103,7 @@ it('a gateway adds its users once to a log that has not recorded them', async ()
   });
   const { env, db, store, follower, checkpoint } = await followed(asOlderRelease);
   await db.del(CATALOG_KEY, SYSTEM);
-  await new WorkdirUsers(db).change(() => ({
+  await new WorkdirUsers(db.engine).change(() => ({
     ...EMPTY_CATALOG,
     revision: 1,
     change: 'a password',

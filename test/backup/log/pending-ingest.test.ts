@@ -19,8 +19,8 @@ import { ByteWriter } from '../../../src/base/bytes/byte-writer.js';
 import type { Watch } from '../../../src/base/rows/change.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
-import type { ByteDb } from '../../../src/library/embedded/db.js';
 import { openBytes } from '../../../src/library/embedded/open-bytes.js';
+import type { Db } from '../../../src/library/embedded/open.js';
 import { LOSE_UNSYNCED } from '../../../src/tools/sim/env/mem-crash.js';
 import type { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
 import type { PendingSync } from '../../../src/tools/sim/env/mem-operation.js';
@@ -30,7 +30,7 @@ import { shown } from '../../engine/watch/watch-fixture.js';
 import { LocalMachine } from '../../library/multi-process/local-machine.js';
 
 const TARGET = '/backups';
-const rowsOf = (db: ByteDb) => Array.from(db.scan(), ({ key, value }) => `${text(key)}=${text(value)}`);
+const rowsOf = (db: Db) => Array.from(db.scan(), ({ key, value }) => `${text(key)}=${text(value)}`);
 
 /** Collects the changes of a watch until it ends. */
 function collect(watch: Watch): string[] {

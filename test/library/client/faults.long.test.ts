@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { NokvError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
-import type { ClusterClient } from '../../../src/library/client/cluster-client.js';
+import type { ClusterClient } from '../../../src/library/client/index.js';
 import { connect } from '../../../src/library/client/index.js';
 import { repetitions } from '../../support/depth.js';
 import { CLIENT_HOST, draw, type Fate, FakeCluster, HOSTS } from './support/fake-cluster.js';

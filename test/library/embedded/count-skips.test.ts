@@ -5,7 +5,7 @@
 
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { FlatCursor } from '../../../src/engine/tree/flat-cursor.js';
-import type { ByteDb } from '../../../src/library/embedded/db.js';
+import type { Db } from '../../../src/library/embedded/open.js';
 import { startEmbedded } from '../../conformance/forms.js';
 import { seeds } from '../../support/depth.js';
 
@@ -16,7 +16,7 @@ afterEach(() => void vi.restoreAllMocks());
 
 it.each(seeds(1, 40))('counts the rows that a scan returns (seed %i)', async (seed) => {
   const form = await startEmbedded('one process');
-  const db = form.db as unknown as ByteDb;
+  const db = form.db as unknown as Db;
   const skipRows = vi.spyOn(FlatCursor.prototype, 'skipRows');
   let [state, skipped] = [seed * 7919, 0];
   const below = (n: number): number => (state = (state * 48_271) % 2_147_483_647) % n;
@@ -51,7 +51,7 @@ it.each(seeds(1, 40))('counts the rows that a scan returns (seed %i)', async (se
 describe('on compacted rows', () => {
   async function start(options: { ttlMs?: number } = {}) {
     const form = await startEmbedded('one process');
-    const db = form.db as unknown as ByteDb;
+    const db = form.db as unknown as Db;
     const keys = Array.from({ length: ROWS }, (_, i) => keyOf(i));
     await form.settled(Promise.all(keys.map((key) => db.put(key, 'v', options))));
     await form.settled(db.compact());

@@ -7,8 +7,8 @@ import { afterEach, describe, expect, it, vi } from 'vitest';
 import { Oracle } from '../../../src/engine/txn/oracle.js';
 import { DiskRoom } from '../../../src/engine/write/disk-room.js';
 import { WriteQueue } from '../../../src/engine/write/write-queue.js';
-import type { ByteDb } from '../../../src/library/embedded/db.js';
 import { LoneTransaction } from '../../../src/library/embedded/lone-transaction.js';
+import type { Db } from '../../../src/library/embedded/open.js';
 import { ENCODINGS, type FormOptions, startEmbedded } from '../../conformance/forms.js';
 import { seeds } from '../../support/depth.js';
 import { traceOf } from './modify-program.js';
@@ -42,7 +42,7 @@ describe.each(['plain', 'defined'])('modify of a %s collection', (kind) => {
     const defined = await form.settled(form.db.define<string, number>('defined', ENCODINGS));
     const rows = (kind === 'plain' ? plain : defined) as typeof plain;
     await form.settled(rows.put('a', 1));
-    return { form, rows, db: form.db as unknown as ByteDb };
+    return { form, rows, db: form.db as unknown as Db };
   }
 
   it('begins no transaction for a lone call, but counts one', async () => {

@@ -4,14 +4,14 @@
  */
 
 import { expect, it, vi } from 'vitest';
-import type { ByteDb } from '../../../src/library/embedded/db.js';
+import type { Db } from '../../../src/library/embedded/open.js';
 import { ENCODINGS, startEmbedded } from '../../conformance/forms.js';
 
 const increment = (n: number): number => n + 1;
 
 async function start() {
   const form = await startEmbedded('one process');
-  const queue = (form.db as unknown as ByteDb).parts.writeQueueOrThrow('put');
+  const queue = (form.db as unknown as Db).parts.writeQueueOrThrow('put');
   return { form, queue, rows: form.db.collection<string, number>('rows', ENCODINGS) };
 }
 

@@ -4,7 +4,7 @@
  * the public API, so it runs on any release.
  */
 
-import type { ByteDb } from '../../../src/library/embedded/db.js';
+import type { Db } from '../../../src/library/embedded/open.js';
 import type { Database } from '../../../src/library/types/database.js';
 
 interface Row {
@@ -150,7 +150,7 @@ export async function traceOf(db: Database, seed: number, rounds: number): Promi
     const entries = all.map((one) => KEYS.map((name) => one.getEntry(name)));
     program.note('rows', entries, (await byNumber.page({ limit: 9 })).rows);
   }
-  const stats = (db as unknown as ByteDb).stats();
+  const stats = (db as unknown as Db).stats();
   const counters = Object.entries(stats).filter(([name]) => name.startsWith('txns_'));
   program.note('stats', counters, stats.txn.failed, stats.txn.rolled_back);
   const rows = program.pick(all);

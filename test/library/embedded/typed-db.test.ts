@@ -1,7 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ByteDb } from '../../../src/library/embedded/db.js';
 import { openDb } from '../../../src/library/embedded/open.js';
-import { TypedDb } from '../../../src/library/embedded/typed-db.js';
 import { newEnv, openTexts } from './fixture.js';
 
 interface User {
@@ -29,16 +27,6 @@ describe('a database with encodings', () => {
     expect(db.scan().take(5)).toEqual([{ key: 'ada', value: ADA }]);
     await db.deleteRange('a', 'b');
     expect(db.scan().next()).toBeUndefined();
-  });
-
-  it('has every call that a database of bytes has', () => {
-    const namesOf = (prototype: object): string[] => {
-      const above = Object.getPrototypeOf(prototype) as object;
-      const own = Reflect.ownKeys(prototype).map(String);
-      return above === Object.prototype ? own : [...own, ...namesOf(above)];
-    };
-    const typed = namesOf(TypedDb.prototype);
-    expect(namesOf(ByteDb.prototype).filter((name) => !typed.includes(name))).toEqual([]);
   });
 
   it('accepts an encoding that reuses one buffer for all values', async () => {

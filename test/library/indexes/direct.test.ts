@@ -5,6 +5,7 @@ import type { RowEntry } from '../../../src/base/arguments/types.js';
 import type { NokvError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
 import type { StoredEntry } from '../../../src/engine/read/entry-scan.js';
+import type { BackendDb } from '../../../src/library/embedded/backend-db.js';
 import { openDb } from '../../../src/library/embedded/open.js';
 import { CollectionWriteQueue } from '../../../src/library/indexes/cluster/collection-write-queue.js';
 import type { DefinedRows } from '../../../src/library/indexes/defined-rows.js';
@@ -75,7 +76,7 @@ describe('a write without a transaction', () => {
     const groups = repetitions(100, 300);
     const run = async (isDirect: boolean) => {
       const [{ env, db }, random] = [await start(), new Prng(7)];
-      const { queues } = db.openCollections;
+      const { queues } = (db.engine as BackendDb).openCollections;
       // The queue of a cluster client writes each group in a transaction.
       if (!isDirect) for (const id of queues.keys()) queues.set(id, new CollectionWriteQueue());
       const users = await defineUsers(db);

@@ -7,8 +7,8 @@ import { describe, expect, it } from 'vitest';
 import type { NokvError } from '../../../src/base/errors.js';
 import { VERSIONS } from '../../../src/base/features.js';
 import { MIB } from '../../../src/base/limits.js';
-import type { ByteDb } from '../../../src/library/embedded/db.js';
 import { openBytes } from '../../../src/library/embedded/open-bytes.js';
+import type { Db } from '../../../src/library/embedded/open.js';
 import { CollectionWriteQueue } from '../../../src/library/indexes/cluster/collection-write-queue.js';
 import type { DefinedRows } from '../../../src/library/indexes/defined-rows.js';
 import { markCollection } from '../../../src/library/indexes/tools/tools.js';
@@ -44,7 +44,7 @@ const range = (length: number) => Array.from({ length }, (_, i) => i);
 async function join(machine: LocalMachine, options: object) {
   const program = machine.start();
   const db = (await openBytes(program.env, '/db', options)) as unknown as Database &
-    Pick<ByteDb, 'flush' | 'settle' | 'parts'>;
+    Pick<Db, 'flush' | 'settle' | 'parts'>;
   const users = await defineUsers(db);
   await users.index('email', EMAIL);
   await users.index('city', CITY);

@@ -9,8 +9,8 @@ import { errorToPlain, IoError } from '../../../src/base/errors.js';
 import { HEAD_NAME } from '../../../src/base/member-site.js';
 import { ThreadMemory } from '../../../src/base/thread-memory.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
-import type { ByteDb } from '../../../src/library/embedded/db.js';
 import { openBytes } from '../../../src/library/embedded/open-bytes.js';
+import type { Db } from '../../../src/library/embedded/open.js';
 import { runOwner } from '../../../src/library/multi-process/owner/owner.js';
 import type { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
 import { SimClock } from '../../../src/tools/sim/env/sim-clock.js';
@@ -115,7 +115,7 @@ export class LocalMachine {
     return process;
   }
 
-  async open(options: OpenOptions = {}, workdir = '/db', memoryBytes?: number): Promise<Process & { db: ByteDb }> {
+  async open(options: OpenOptions = {}, workdir = '/db', memoryBytes?: number): Promise<Process & { db: Db }> {
     const process = this.start(memoryBytes);
     const db = await openBytes(process.env, workdir, { multiProcess: true, ...options });
     return Object.assign(process, { db });

@@ -2,14 +2,14 @@
 
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { KIB } from '../../../src/base/limits.js';
-import type { ByteDb } from '../../../src/library/embedded/db.js';
+import type { Db } from '../../../src/library/embedded/open.js';
 import { RUN_MANUALLY } from '../../../src/tools/sim/env/sim-executor.js';
 import { LocalMachine } from './local-machine.js';
 
 const READER = { readOnly: true, memtableBytes: 64 * KIB, memtableCount: 2 };
 
 /** Returns a function that counts the different arenas which the database has acquired from now on. */
-function countArenas(db: ByteDb): () => number {
+function countArenas(db: Db): () => number {
   const spy = vi.spyOn(db.parts.core.pool, 'acquire');
   onTestFinished(() => spy.mockRestore());
   return () => new Set(spy.mock.results.map(({ value }): unknown => value)).size;

@@ -3,7 +3,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { VERSIONS } from '../../../src/base/features.js';
 import { HEAD_NAME } from '../../../src/base/member-site.js';
-import type { ByteDb } from '../../../src/library/embedded/db.js';
+import type { Db } from '../../../src/library/embedded/open.js';
 import { Head } from '../../../src/library/multi-process/head.js';
 import { LOSE_UNSYNCED } from '../../../src/tools/sim/env/mem-crash.js';
 import { text } from '../../engine/db-fixture.js';
@@ -30,7 +30,7 @@ async function start(version?: number) {
   const [host, other] = [await opening, await machine.open()];
   await host.db.put('k', 'old');
   const { fs } = machine;
-  const putUnsynced = async (db: ByteDb = host.db): Promise<{ readonly written: Promise<void> }> => {
+  const putUnsynced = async (db: Db = host.db): Promise<{ readonly written: Promise<void> }> => {
     fs.syncMode = 'manual';
     const written = db.put('k', 'new');
     written.catch(() => undefined);
@@ -48,9 +48,9 @@ async function start(version?: number) {
   return { machine, host, other, db: other.db, putUnsynced, endSyncs };
 }
 
-const readK = (db: ByteDb): Promise<string | undefined> => db.transaction((txn) => text(txn.get('k')));
+const readK = (db: Db): Promise<string | undefined> => db.transaction((txn) => text(txn.get('k')));
 
-test.each<[string, (db: ByteDb) => Promise<unknown>, string]>([
+test.each<[string, (db: Db) => Promise<unknown>, string]>([
   ['a transaction without writes', readK, 'new'],
   ['a transaction that throws', (db) => db.transaction((txn) => Promise.reject(text(txn.get('k')))), 'new'],
   ['a manual commit without writes', (db) => db.begin().commit(), 'undefined'],
@@ -171,7 +171,7 @@ test('the part of the head that older members read ends before an unsynced write
 
 test('the transactions of a hot key pass their turns on before the sync, and share it', async () => {
   const { machine, host, db } = await start();
-  const increment = (member: ByteDb): Promise<void> =>
+  const increment = (member: Db): Promise<void> =>
     member.transaction((txn) => txn.put('n', String(Number(text(txn.get('n')) ?? 0) + 1)));
   const commits = Array.from({ length: 64 }, (_, i) => increment(i % 2 === 0 ? db : host.db));
   const isDone = track(Promise.all(commits));

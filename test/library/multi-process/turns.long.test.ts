@@ -1,6 +1,6 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { leaseMsFor } from '../../../src/engine/concurrency/wait-lines.js';
-import type { ByteDb } from '../../../src/library/embedded/db.js';
+import type { Db } from '../../../src/library/embedded/open.js';
 import { Turn } from '../../../src/library/multi-process/owner/turns.js';
 import { SILENCE_MS_MAX } from '../../../src/library/multi-process/protocol.js';
 import type { DefinedCollection } from '../../../src/library/types/database.js';
@@ -33,7 +33,7 @@ function increment(rows: Counters, key: string, meanwhile?: (txn: Rows) => unkno
   );
 }
 
-async function countersOf(db: ByteDb, kind: string): Promise<Counters> {
+async function countersOf(db: Db, kind: string): Promise<Counters> {
   if (kind === 'plain') return db.collection('counters', ENCODINGS) as unknown as Counters;
   const rows = (await db.define('counters', ENCODINGS)) as DefinedCollection<string, { n: number }, 'sync'>;
   await rows.index('n', { fields: ['n'] });

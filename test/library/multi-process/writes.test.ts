@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import type { OpenOptions } from '../../../src/engine/options.js';
-import type { ByteDb } from '../../../src/library/embedded/db.js';
+import type { Db } from '../../../src/library/embedded/open.js';
 import { SILENCE_MS_MAX } from '../../../src/library/multi-process/protocol.js';
 import { PROOF_MS } from '../../../src/library/multi-process/receipts.js';
 import { LOSE_UNSYNCED } from '../../../src/tools/sim/env/mem-crash.js';
@@ -25,7 +25,7 @@ function track(promise: Promise<unknown>): { isDone: boolean } {
  * Starts a transaction that loses its first attempt to `rival`, and runs `inTurn` in its second one, which has reserved
  * the key "hot".
  */
-function contended(db: ByteDb, rival: ByteDb, inTurn: () => Promise<unknown>) {
+function contended(db: Db, rival: Db, inTurn: () => Promise<unknown>) {
   let attempts = 0;
   const done = db.transaction(async (txn) => {
     txn.put('hot', `${text(txn.get('hot'))}+txn`);
@@ -38,7 +38,7 @@ function contended(db: ByteDb, rival: ByteDb, inTurn: () => Promise<unknown>) {
 describe('a member that is stopped in the middle of a transaction', () => {
   test('stalls only the writes of its keys, and the later writes of their members', async () => {
     const { machine, all } = await members(3);
-    const [stopped, stalled, free] = all.map(({ db }) => db) as [ByteDb, ByteDb, ByteDb];
+    const [stopped, stalled, free] = all.map(({ db }) => db) as [Db, Db, Db];
     const { attempts } = contended(stopped, free, () => new Promise(() => undefined));
     await machine.quiet();
     expect(attempts()).toBe(2);
@@ -69,7 +69,7 @@ describe('a member that is stopped in the middle of a transaction', () => {
 
 test('a transaction commits although its function awaits a write that its own turn stalls', async () => {
   const { machine, all } = await members(2);
-  const [db, rival] = all.map(({ db }) => db) as [ByteDb, ByteDb];
+  const [db, rival] = all.map(({ db }) => db) as [Db, Db];
   let stalled: Promise<void> | undefined;
   const { done } = contended(db, rival, () => {
     stalled ??= db.put('hot', 'own');
@@ -81,7 +81,7 @@ test('a transaction commits although its function awaits a write that its own tu
 });
 
 describe('a write whose response is lost', () => {
-  async function withLostResponses<T>(write: (db: ByteDb) => Promise<T>, jumpMs = 0) {
+  async function withLostResponses<T>(write: (db: Db) => Promise<T>, jumpMs = 0) {
     const { machine, all } = await members(2);
     const { db, end } = all[1]!;
     end!.isDeaf = true;

@@ -5,6 +5,7 @@
 
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { ClusterScan } from '../../../src/library/client/cluster-scan.js';
+import type { BackendDb } from '../../../src/library/embedded/backend-db.js';
 import { openDb } from '../../../src/library/embedded/open.js';
 import { ENCODINGS, startClusterForm } from '../../conformance/forms.js';
 import { intercept } from '../client/support/intercept.js';
@@ -162,7 +163,9 @@ describe('an embedded find', () => {
       await expect(listed.count({ filter })).rejects.toThrow('bad filter');
       await expect(listed.live({ filter }).next()).rejects.toThrow('bad filter');
     }
-    expect([db.parts.holds.size, db.parts.snapshots.count, db.lockEvents.feeds.size]).toEqual([0, 0, 0]);
+    expect([db.parts.holds.size, db.parts.snapshots.count, (db.engine as BackendDb).lockEvents.feeds.size]).toEqual([
+      0, 0, 0,
+    ]);
   });
 });
 

@@ -1,6 +1,7 @@
 /** A benchmark on a simulated cluster deletes and overwrites only the rows of benchmarks. */
 
 import { expect, it } from 'vitest';
+import { byteClientOf } from '../../../src/library/client/typed/client-view.js';
 import { claimCluster, emptyCluster } from '../../../src/tools/bench/claimed-cluster.js';
 import { KEYS_MAX, makeKeys, RecordFinder, RecordHash } from '../../../src/tools/bench/keys.js';
 import { atOnce } from '../../../src/tools/bench/slices.js';
@@ -19,7 +20,8 @@ async function stage() {
   const client = await world.connect();
   return {
     put: (key: string, value: string | Buffer) => world.settled(client.put(key, value)),
-    begin: (isSharing: boolean) => world.settled(claimCluster(client, isSharing).then(() => emptyCluster(client))),
+    begin: (isSharing: boolean) =>
+      world.settled(claimCluster(byteClientOf(client), isSharing).then(() => emptyCluster(byteClientOf(client)))),
     keys: async () => (await world.settled(client.scan({}).take(20))).map(({ key }) => Buffer.from(key).toString()),
   };
 }

@@ -4,6 +4,7 @@ import { compareArrays } from '../../../src/base/bytes/bytes.js';
 import type { UserRange } from '../../../src/base/key-range.js';
 import { open } from '../../../src/index.js';
 import { connect } from '../../../src/library/client/index.js';
+import { byteClientOf } from '../../../src/library/client/typed/client-view.js';
 import { Accounts, type MoneyDb } from '../../../src/tools/bench/accounts.js';
 import { SILENT_PROGRESS } from '../../../src/tools/bench/machine.js';
 import { type GivenTransfers, transferSettings } from '../../../src/tools/bench/transfer-settings.js';
@@ -194,7 +195,7 @@ describe('runTransfers', () => {
 
   it('measures a cluster within a region and between two, and leaves nothing there', async () => {
     const place = {
-      connect: () => connect(cluster.address),
+      connect: () => connect(cluster.address).then(byteClientOf),
       regions: () => Promise.resolve([region(undefined, 'm'), region('m')]),
     };
     const given = { ...request({ durability: 'disk' }), cluster: place };
@@ -214,7 +215,7 @@ describe('runTransfers', () => {
   it('leaves nothing in a cluster if it is stopped while it opens the accounts', async () => {
     const stop = new AbortController();
     const connectAndStop = async () => {
-      const client = await connect(cluster.address);
+      const client = byteClientOf(await connect(cluster.address));
       const batch = client.batch.bind(client);
       client.batch = (changes: Parameters<MoneyDb['batch']>[0]) =>
         batch(changes).finally(() => stop.abort(new Error('stopped')));

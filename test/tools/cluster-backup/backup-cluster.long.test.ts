@@ -15,7 +15,7 @@ import { FAMILIES } from '../../../src/engine/digest/family-totals.js';
 import { FAMILY_REPLICATED_SYSTEM } from '../../../src/engine/key.js';
 import { REDIS_EMPTY_KEY } from '../../../src/engine/read/empty-key.js';
 import { AdminSession } from '../../../src/library/client/admin/admin-session.js';
-import type { ClusterClient } from '../../../src/library/client/cluster-client.js';
+import type { ClusterClient } from '../../../src/library/client/index.js';
 import { reachCluster } from '../../../src/library/client/reach-cluster.js';
 import type { ClusterNode } from '../../../src/server/store/node.js';
 import { backupCluster, type ClusterBackupOptions } from '../../../src/tools/cluster-backup/backup-cluster.js';

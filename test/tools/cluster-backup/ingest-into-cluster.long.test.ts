@@ -14,7 +14,7 @@ import { AdminSession } from '../../../src/library/client/admin/admin-session.js
 import { ClusterAdmin } from '../../../src/library/client/admin/cluster-admin.js';
 import { splitRegion } from '../../../src/library/client/admin/split.js';
 import type { ClusterCalls } from '../../../src/library/client/cluster-calls.js';
-import type { ClusterClient } from '../../../src/library/client/cluster-client.js';
+import type { ClusterClient } from '../../../src/library/client/index.js';
 import { reachCluster } from '../../../src/library/client/reach-cluster.js';
 import { ingestIntoCluster } from '../../../src/tools/cluster-backup/ingest-into-cluster.js';
 import { SeedHooks } from '../../../src/tools/sim/hooks.js';

@@ -34,8 +34,8 @@ describe('ImportPositionStore', () => {
     const machine = new LocalMachine();
     await using first = (await machine.open()).db;
     await using second = (await machine.open()).db;
-    const one = new ImportPositionStore(new DbRows(first).notes, 'rows', 'default');
-    const other = new ImportPositionStore(new DbRows(second).notes, 'rows', 'default');
+    const one = new ImportPositionStore(new DbRows(first.engine).notes, 'rows', 'default');
+    const other = new ImportPositionStore(new DbRows(second.engine).notes, 'rows', 'default');
     await first.batch([...one.reset(START), one.put(at(1))]);
     expect(await other.load()).toEqual(at(1));
     await second.batch([other.put(at(2))]);

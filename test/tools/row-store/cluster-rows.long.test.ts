@@ -3,6 +3,7 @@ import { TimeoutError } from '../../../src/base/errors.js';
 import { WRITE_BYTES_MAX } from '../../../src/cluster/rpc/messages/kv.js';
 import type { ClusterClient } from '../../../src/library/client/cluster-client.js';
 import { connect } from '../../../src/library/client/index.js';
+import { byteClientOf } from '../../../src/library/client/typed/client-view.js';
 import { importLines } from '../../../src/tools/import/import.js';
 import { ClusterRows } from '../../../src/tools/row-store/cluster-rows.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
@@ -19,7 +20,7 @@ async function startCluster(): Promise<string> {
 describe('ClusterRows', () => {
   rowStoreCases(async () => {
     const client = await connect(await startCluster());
-    return { store: new ClusterRows(client, 1), nowMs: () => Date.now() };
+    return { store: new ClusterRows(byteClientOf(client), 1), nowMs: () => Date.now() };
   });
 
   it('continues an import that was cut, and then knows nothing of it', async () => {
@@ -33,7 +34,7 @@ describe('ClusterRows', () => {
     ];
     const begins: number[] = [];
     for (const [run, source] of runs) {
-      const store = new ClusterRows(await connect(address), run);
+      const store = new ClusterRows(byteClientOf(await connect(address)), run);
       await importLines(store, chunksOf(source), {
         source: 'rows',
         columnFamily: 'default',
@@ -68,7 +69,7 @@ describe('ClusterRows', () => {
   });
 
   it('imports a row that leaves no room for a position', async () => {
-    const store = new ClusterRows(await connect(await startCluster()), 1);
+    const store = new ClusterRows(byteClientOf(await connect(await startCluster())), 1);
     const value = 'v'.repeat(WRITE_BYTES_MAX - 1);
     const source = [`{"key":"k","value":"${value}"}\n`, '{"key":"l","value":""}'];
     const { to } = await importLines(store, chunksOf(source), {

@@ -12,7 +12,7 @@ import { rowStoreCases } from './row-store-cases.js';
 describe('DbRows of a member', () => {
   rowStoreCases(async () => {
     const { db, env } = await new LocalMachine().open();
-    return { store: new DbRows(db), nowMs: () => env.clock.nowMs() };
+    return { store: new DbRows(db.engine), nowMs: () => env.clock.nowMs() };
   });
 });
 

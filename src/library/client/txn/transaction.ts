@@ -587,8 +587,8 @@ export class ClusterTransaction {
   }
 
   /** Returns the part of the transaction that serves the root, which `create` makes at the first call. @internal */
-  protected ownRootWrites(call: string, create: (writes: WriteBuffer) => RootWrites): RootWrites {
-    this.#mustBeOpen(call);
+  rootWrites(create: (writes: WriteBuffer) => RootWrites): RootWrites {
+    this.#mustBeOpen('write');
     return (this.#rootWrites ??= create(this.#writes));
   }
 

@@ -1,13 +1,15 @@
 /**
- * The views of a cluster client and of its transactions. They add to those of src/library/handles what an embedded database does
- * differently. Programs see them through the interfaces in typed-client.ts and typed-transaction.ts.
+ * The views of a cluster client and of its transactions. They add to those of src/library/handles what a cluster does
+ * differently. Programs see them through the public interfaces.
  */
 
-import { guardWrites } from '../../../base/arguments/stray-writes.js';
 import type { Key } from '../../../base/arguments/types.js';
+import { assert } from '../../../base/assert.js';
+import type { Awaitable } from '../../../base/awaitable.js';
 import { rangeError } from '../../../base/errors.js';
-import { forwardMethods } from '../../../base/forward-methods.js';
 import { isLayered } from '../../../base/rows/transaction-layer.js';
+import type { NodeStatus } from '../../../cluster/rpc/messages/status.js';
+import type { CallOptions } from '../../encoding/call-options.js';
 import type { RunningCheck } from '../../encoding/encoding-record.js';
 import type { RowFormat } from '../../encoding/row-format.js';
 import type { EncodingGuards } from '../../handles/encoding-guards.js';
@@ -21,47 +23,20 @@ import type { LockHost } from '../../locks/host.js';
 import type { LiveHost } from '../../queries/feeds.js';
 import type { ClusterClient } from '../cluster-client.js';
 import type { ClusterScan } from '../cluster-scan.js';
-import type { ClusterTransaction } from '../txn/transaction.js';
+import { DeferredRootWrites } from '../txn/root-commit.js';
+import type { ClusterTransaction, RootWrites } from '../txn/transaction.js';
 import { CLUSTER_BACKEND } from './cluster-backend.js';
 import { guardsOf } from './record-store.js';
 import { rootHostOf } from './root-host.js';
 
 /**
- * The calls that store no row and return a promise. The first of them runs beside the check of the recorded encodings,
- * and its result waits for that check.
+ * The check of the recorded encodings takes a round trip. A call that stores no row runs beside that check, and its
+ * result waits for it (`#beside`).
  */
-const CHECKED_CALLS = [
-  'get',
-  'getMany',
-  'getEntry',
-  'has',
-  'count',
-  'estimate',
-  'del',
-  'deleteRange',
-  'clear',
-] as const;
-
 export class ClientView extends HandleView<ClusterClient, ClusterTransaction> {
   /** The name of a collection. It is empty for a client. */
   readonly name: string;
   readonly client: ClusterClient;
-
-  static {
-    for (const name of CHECKED_CALLS) {
-      const call = this.prototype[name] as (this: ClientView, ...args: unknown[]) => Promise<unknown>;
-      // The object literal gives the function its name, which stack traces show.
-      const { [name]: value } = {
-        [name](this: ClientView, first: unknown, second: unknown, third: unknown): Promise<unknown> {
-          const check = this.format.guard.check(false);
-          if (check === undefined) return call.call(this, first, second, third);
-          return afterCheck(check.done, this.client.holdWrites(check.done, call.bind(this, first, second, third)));
-        },
-      };
-      Object.defineProperty(this.prototype, name, { value, writable: true, configurable: true });
-    }
-    guardWrites(this, ['del', 'deleteRange', 'clear'], (view) => view.rows.strayWrites);
-  }
 
   constructor(client: ClusterClient, format: RowFormat, name = '') {
     super(client, format, CLUSTER_BACKEND);
@@ -69,12 +44,66 @@ export class ClientView extends HandleView<ClusterClient, ClusterTransaction> {
     this.name = name;
   }
 
-  /** See `EncodedClient.hasByteRows`. @internal */
+  /** True if keys and values have no encoding. The Level and keyv adapters accept only such a handle. */
   get hasByteRows(): boolean {
     return this.format.isBytes;
   }
 
-  protected get host(): RootHost {
+  override get(key: unknown, options?: CallOptions): unknown {
+    return this.format.guard.isReadable ? super.get(key, options) : this.#beside(super.get.bind(this, key, options));
+  }
+
+  override getMany(keys: readonly unknown[], options?: CallOptions): Awaitable<unknown[]> {
+    return this.format.guard.isReadable
+      ? super.getMany(keys, options)
+      : this.#beside(super.getMany.bind(this, keys, options));
+  }
+
+  override getEntry(key: unknown, options?: CallOptions): unknown {
+    return this.format.guard.isReadable
+      ? super.getEntry(key, options)
+      : this.#beside(super.getEntry.bind(this, key, options));
+  }
+
+  override has(key: unknown, options?: CallOptions): Awaitable<boolean> {
+    return this.format.guard.isReadable ? super.has(key, options) : this.#beside(super.has.bind(this, key, options));
+  }
+
+  override count(range?: object, options?: object): Promise<number> {
+    return this.format.guard.isReadable
+      ? super.count(range, options)
+      : this.#beside(super.count.bind(this, range, options));
+  }
+
+  override estimate(range?: object): unknown {
+    return this.format.guard.isReadable ? super.estimate(range) : this.#beside(super.estimate.bind(this, range));
+  }
+
+  override del(key: unknown, options?: CallOptions): Promise<void> {
+    if (this.format.guard.isReadable) return super.del(key, options);
+    return this.rows.strayWrites.refuse('del') ?? this.#beside(super.del.bind(this, key, options));
+  }
+
+  override deleteRange(start: unknown, end: unknown, options?: CallOptions): Promise<void> {
+    if (this.format.guard.isReadable) return super.deleteRange(start, end, options);
+    return (
+      this.rows.strayWrites.refuse('deleteRange') ?? this.#beside(super.deleteRange.bind(this, start, end, options))
+    );
+  }
+
+  override clear(range?: object, options?: object): Promise<void> {
+    if (this.format.guard.isReadable) return super.clear(range, options);
+    return this.rows.strayWrites.refuse('clear') ?? this.#beside(super.clear.bind(this, range, options));
+  }
+
+  /** Starts the check and the call. The writes of the call are sent only after the check has passed. */
+  #beside<T>(call: () => Awaitable<T>): Promise<T> {
+    const start = call as () => Promise<T>;
+    const check = this.format.guard.check(false);
+    return check === undefined ? start() : afterCheck(check.done, this.client.holdWrites(check.done, start));
+  }
+
+  protected rootHost(): RootHost {
     return rootHostOf(this.client);
   }
 
@@ -83,7 +112,7 @@ export class ClientView extends HandleView<ClusterClient, ClusterTransaction> {
     return undefined;
   }
 
-  protected override openScan(options: object): ClusterScan {
+  protected override openScan(options: object | undefined): ClusterScan {
     const scan = this.rows.scan(options);
     scan.precondition = this.format.guard.check(false)?.done;
     return scan;
@@ -139,18 +168,22 @@ export class ClientView extends HandleView<ClusterClient, ClusterTransaction> {
   }
 }
 
-/** A client that was connected with encodings. */
-export class TypedClientView extends ClientView {
-  static {
-    forwardMethods(this, ['status', 'sync'], (view) => view.client);
-  }
-
+/** The handle that `connect` returns, with or without encodings. */
+export class OpenClient extends ClientView {
   constructor(client: ClusterClient, format: RowFormat) {
     super(client, guardsOf(client).guarded(format));
   }
 
   get isClosed(): boolean {
     return this.client.isClosed;
+  }
+
+  status(): Promise<NodeStatus> {
+    return this.client.status();
+  }
+
+  sync(): Promise<void> {
+    return this.client.sync();
   }
 
   close(): Promise<void> {
@@ -162,6 +195,12 @@ export class TypedClientView extends ClientView {
   }
 }
 
+/** Returns the byte-level client of a handle, for the code that works on stored keys. */
+export function byteClientOf(handle: object): ClusterClient {
+  assert(handle instanceof ClientView, 'client-view: the handle is a client or a plain collection');
+  return handle.client;
+}
+
 export class ClientTransactionView extends TransactionView<ClusterTransaction> {
   readonly client: ClusterClient;
 
@@ -171,7 +210,9 @@ export class ClientTransactionView extends TransactionView<ClusterTransaction> {
   }
 
   protected get root(): RootTransaction {
-    return new RootTransaction(this.rows, this.client);
+    const { client, rows } = this;
+    const writes = (): RootWrites => rows.rootWrites((buffer) => new DeferredRootWrites(client, buffer));
+    return new RootTransaction(rows, { client, writes });
   }
 
   protected dependOn(check: RunningCheck): void {

@@ -1,13 +1,10 @@
 /** Connects the calls of the root (src/library/handles/root) to a cluster client. */
 
 import { familyOf } from '../../../base/arguments/families.js';
-import { EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import { checkOperations } from '../../../engine/requests.js';
-import { plainRootOf } from '../../handles/root/plain-root.js';
 import type { RootHost } from '../../handles/root/root-rows.js';
 import { deletesOf } from '../../handles/root/root-writes.js';
 import type { ClusterClient } from '../cluster-client.js';
-import { guardsOf } from './record-store.js';
 
 export function rootHostOf(client: ClusterClient): RootHost {
   return {
@@ -29,9 +26,4 @@ export function rootHostOf(client: ClusterClient): RootHost {
       keys === undefined ? client.count(range, options) : client.countOwn(keys, range, options),
     estimate: (range) => client.estimate(range),
   };
-}
-
-/** Returns what a program gets for a client without encodings. */
-export function plainClientOf<C extends ClusterClient>(client: C): C {
-  return plainRootOf(client, rootHostOf(client), guardsOf(client), (viewOf) => client.lockHost(EMPTY_BYTES, viewOf));
 }

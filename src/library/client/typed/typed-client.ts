@@ -61,7 +61,7 @@ export interface CollectionCalls<K, V> extends TypedReads<K, V>, ClientViewCalls
   /** The name of a collection. It is empty for a client. */
   readonly name: string;
 
-  /** See `EncodedClient.hasByteRows`. @internal */
+  /** See `ClientView.hasByteRows`. @internal */
   readonly hasByteRows: boolean;
 
   /** Sets the value of a key. See `ClusterClient.put`. */

@@ -1,7 +1,7 @@
 /**
  * The byte-level calls of the root of a database, which leave out the rows of collections and locks. Each class wraps a
- * byte-level reader, handle or transaction, which sees all stored keys. A call that cannot reach the shared range
- * (base/rows/foreign-keys.ts) is passed on as it is. A call with encodings goes to a view, which then returns here.
+ * byte-level reader, handle or transaction, which sees all stored keys. A view has already encoded the arguments, and
+ * sends a write here only if it may reach the shared range (base/rows/foreign-keys.ts).
  */
 
 import { asBatch, ownedOperation, rejectedWith } from '../../../base/arguments/checks.js';
@@ -16,17 +16,13 @@ import { COLLECTIONS_MARK } from '../../../base/rows/collection-key.js';
 import { sharedRangeOf } from '../../../base/rows/foreign-keys.js';
 import type { AtomicOperator } from '../../../base/rows/row-update.js';
 import { boundsOf, keyRangeOf, mustBeMeant, type RangeOptions, rangeToClear } from '../../../engine/key-range.js';
-import { isEncoded, isEncodedBatch } from '../../encoding/call-options.js';
-import type { EncodingOptions } from '../../encoding/row-format.js';
-import type { ByteHandle, ByteReads, ByteRows, ByteTransaction, Found } from '../backend.js';
+import type { ByteHandle, ByteReads, ByteRows, ByteTransaction, ByteWrites } from '../backend.js';
 import { partsOf, type RootCursor, type RootDeletion, RootKeys } from './root-keys.js';
 import { RootWatch } from './root-watch.js';
 import {
   claimOf,
   deletesOf,
   type KeyWrite,
-  mayBeShared,
-  mayTouchShared,
   needsClaim,
   type RangeDelete,
   rangeOfDelete,
@@ -71,7 +67,7 @@ const isKey = (key: unknown): boolean => typeof key === 'string' || isBytes(key)
 
 /** False if a range certainly lies outside the shared range. This test is on the path of every scan. */
 export function mayReachShared(options: RangeOptions | undefined = {}): boolean {
-  if (typeof options !== 'object' || (options as unknown) === null || isEncoded(options)) return false;
+  if (typeof options !== 'object' || (options as unknown) === null) return false;
   const { columnFamily, prefix, lt, lte } = options;
   if (columnFamily !== undefined) return sharedRangeOf(familyOf(options)) !== undefined;
   return !(lt === COLLECTIONS_MARK || isLow(prefix) || isLow(lt) || isLow(lte));
@@ -82,43 +78,16 @@ function isLow(bound: unknown): boolean {
   return typeof bound === 'string' ? bound !== '' : isBytes(bound) && bound.length > 0 && bound[0] !== 0xff;
 }
 
-/** Returns the options with which a call of a byte-level object reaches its view as a call of the root. */
-export function asRoot(options: object | undefined = {}): object {
-  if (typeof options !== 'object' || (options as unknown) === null) return options;
-  return (options as EncodingOptions).keyEncoding === undefined ? { ...options, keyEncoding: 'bytes' } : options;
-}
-
-export class RootReads<R extends ByteReads = ByteReads> implements ByteReads {
-  /** The wrapped object. */
-  readonly stored: R;
+export class RootReads<R extends ByteReads = ByteReads> {
+  protected readonly stored: R;
 
   constructor(stored: R) {
     this.stored = stored;
   }
 
-  get(key: Key, options?: object): Awaitable<Found> {
-    return this.stored.get(key, options);
-  }
-
-  getMany(keys: readonly Key[], options?: object): Awaitable<Found[]> {
-    return this.stored.getMany(keys, options);
-  }
-
-  has(key: Key, options?: object): Awaitable<boolean> {
-    return this.stored.has(key, options);
-  }
-
-  scan(options?: object): unknown {
-    return isEncoded(options)
-      ? this.stored.scan(asRoot(options))
-      : this.hidingForeign(this.stored.scan(options), options);
-  }
-
-  /** Makes a new scan or iterator of the wrapped object skip the foreign rows. */
+  /** Makes a new scan or iterator, for whose options `mayReachShared` is true, skip the foreign rows. */
   hidingForeign<C>(cursor: C, options: object | undefined): C {
-    if (mayReachShared(options)) {
-      (cursor as RootCursor).hideForeign(new RootKeys(this.claimReader, familyOf(options ?? {})));
-    }
+    (cursor as RootCursor).hideForeign(new RootKeys(this.claimReader, familyOf(options ?? {})));
     return cursor;
   }
 
@@ -127,66 +96,42 @@ export class RootReads<R extends ByteReads = ByteReads> implements ByteReads {
   }
 }
 
-export abstract class RootRows<R extends ByteRows = ByteRows> extends RootReads<R> implements ByteRows {
-  /** Runs a write of one key for which `mayBeShared` is true. `write` passes the call on unchanged. */
+export abstract class RootRows<R extends ByteRows = ByteRows> extends RootReads<R> implements ByteWrites {
+  /** Runs a write of one key. `write` passes the call on unchanged. */
   protected abstract writeShared(operation: KeyWrite, options: object | undefined, write: () => unknown): unknown;
   protected abstract deleteShared(operation: RangeDelete, options: object): unknown;
 
-  /** @internal */
-  get strayWrites(): ByteRows['strayWrites'] {
-    return this.stored.strayWrites;
-  }
-
-  getEntry(key: Key, options?: object): ReturnType<ByteRows['getEntry']> {
-    return this.stored.getEntry(key, options);
-  }
-
   put(key: Key, value: Value, options?: object): unknown {
-    return mayBeShared(key, options) ? this.#put(key, value, options) : this.stored.put(key, value, options);
-  }
-
-  /** This method keeps the closure out of `put`, whose every call would otherwise allocate its context. */
-  #put(key: Key, value: Value, options: object | undefined): unknown {
-    if (isEncoded(options)) return this.stored.put(key, value, asRoot(options));
     return this.writeShared({ type: 'put', key, value }, options, () => this.stored.put(key, value, options));
   }
 
   del(key: Key, options?: object): unknown {
-    return mayBeShared(key, options) ? this.#del(key, options) : this.stored.del(key, options);
-  }
-
-  #del(key: Key, options: object | undefined): unknown {
-    if (isEncoded(options)) return this.stored.del(key, asRoot(options));
     return this.writeShared({ type: 'del', key }, options, () => this.stored.del(key, options));
   }
 
   add(key: Key, operand: number, options?: object): unknown {
-    return this.writeNumber('add', key, operand, options);
+    return this.#writeNumber('add', key, operand, options);
   }
 
   min(key: Key, operand: number, options?: object): unknown {
-    return this.writeNumber('min', key, operand, options);
+    return this.#writeNumber('min', key, operand, options);
   }
 
   max(key: Key, operand: number, options?: object): unknown {
-    return this.writeNumber('max', key, operand, options);
+    return this.#writeNumber('max', key, operand, options);
   }
 
-  protected writeNumber(type: AtomicOperator, key: Key, value: number, options: object | undefined): unknown {
-    if (!mayBeShared(key, options)) return this.stored[type](key, value, options);
-    if (isEncoded(options)) return this.stored[type](key, value, asRoot(options));
+  #writeNumber(type: AtomicOperator, key: Key, value: number, options: object | undefined): unknown {
     return this.writeShared({ type, key, value }, options, () => this.stored[type](key, value, options));
   }
 
   deleteRange(start: Key, end: Key, options?: object): unknown {
-    if (!mayBeShared(end, options)) return this.stored.deleteRange(start, end, options);
-    if (isEncoded(options)) return this.stored.deleteRange(start, end, asRoot(options));
     return this.deleteShared({ type: 'deleteRange', start, end }, options ?? {});
   }
 }
 
 export class RootHandle<H extends ByteHandle<unknown> = ByteHandle<unknown>> extends RootRows<H> {
-  protected readonly host: RootHost;
+  readonly host: RootHost;
 
   constructor(stored: H, host: RootHost) {
     super(stored);
@@ -194,13 +139,11 @@ export class RootHandle<H extends ByteHandle<unknown> = ByteHandle<unknown>> ext
   }
 
   protected writeShared(operation: KeyWrite, options: object = {}, write: () => unknown): unknown {
-    const refused = this.stored.strayWrites.refuse(operation.type);
-    if (refused !== undefined) return refused;
     try {
       const { type, key } = operation;
       if (!needsClaim(key, options)) return this.#tracked([{ ...options, ...operation }], write() as Promise<unknown>);
       const [operations, writeOptions] = asBatch(operation, options);
-      if (type === 'put' || type === 'del') return this.batch(operations, writeOptions);
+      if (type === 'put' || type === 'del') return this.mixedBatch(operations, new Set(operations), writeOptions);
       // A batch does not return the new number, so the claim precedes the update as a write of its own.
       this.host.check(operations);
       const [family, own] = [familyOf(options), Buffer.from(key)];
@@ -216,17 +159,8 @@ export class RootHandle<H extends ByteHandle<unknown> = ByteHandle<unknown>> ext
   }
 
   protected deleteShared(operation: RangeDelete, options: object): Promise<void> {
-    return this.batch(...asBatch(operation, options));
-  }
-
-  batch(operations: readonly BatchInput[], options?: object): Promise<void> {
-    const { stored } = this;
-    if (!Array.isArray(operations) || !operations.some(mayTouchShared)) return stored.batch(operations, options);
-    if (isEncodedBatch(operations, options)) return stored.batch(operations, asRoot(options));
-    return (
-      stored.strayWrites.refuse('batch') ??
-      this.mixedBatch(operations, new Set(operations.filter(mayTouchShared)), options)
-    );
+    const [operations, writeOptions] = asBatch(operation, options);
+    return this.mixedBatch(operations, new Set(operations), writeOptions);
   }
 
   /** Writes a batch of stored keys. `own` has the operations of the root for which `mayTouchShared` is true. */
@@ -260,14 +194,12 @@ export class RootHandle<H extends ByteHandle<unknown> = ByteHandle<unknown>> ext
   }
 
   watch(options?: object): Watch {
-    if (isEncoded(options)) return this.stored.watch(asRoot(options));
-    const watch = this.stored.watch(options as object);
+    const watch = this.stored.watch(options);
     const range = sharedReachOf(options);
     if (range === undefined) return watch;
     return new RootWatch(watch, this.stored, range.family, (options as { signal?: AbortSignal } | undefined)?.signal);
   }
 
-  /** The options of this call and of the next two must have no encodings. */
   async clearKeys(given: object | undefined, options: object | undefined): Promise<void> {
     const range = sharedReachOf(given);
     if (range === undefined) return this.host.clear(given, options);
@@ -309,33 +241,31 @@ export class RootHandle<H extends ByteHandle<unknown> = ByteHandle<unknown>> ext
 }
 
 /** A transaction of a cluster cannot read during a write. It checks its claims and lists its keys at the commit. */
-interface DeferringTransaction {
-  rootWrites(client: ByteReads): { deleteKeys(range: RowRange): void };
+export interface DeferringCluster {
+  readonly client: ByteReads;
+  /** Returns the deferred writes of the transaction, which the first call creates. */
+  writes(): { deleteKeys(range: RowRange): void };
 }
 
 export class RootTransaction<X extends ByteTransaction = ByteTransaction> extends RootRows<X> {
-  /** Either the unwritten keys of an embedded database, or the client of a cluster. */
+  /** Exactly one of these two is set. */
   readonly #unwritten: UnwrittenKeys | undefined;
-  readonly #client: ByteReads | undefined;
+  readonly #cluster: DeferringCluster | undefined;
 
-  constructor(stored: X, owner: UnwrittenKeys | ByteReads) {
+  constructor(stored: X, owner: UnwrittenKeys | DeferringCluster) {
     super(stored);
-    this.#unwritten = 'scan' in owner ? undefined : owner;
-    this.#client = 'scan' in owner ? owner : undefined;
+    this.#unwritten = 'client' in owner ? undefined : owner;
+    this.#cluster = 'client' in owner ? owner : undefined;
   }
 
   override hidingForeign<C>(cursor: C, options: object | undefined): C {
     // The scan of a cluster asks the deferred writes which of the buffered keys are the root's.
-    if (this.#client !== undefined && mayReachShared(options)) this.#deferred(this.#client);
+    this.#cluster?.writes();
     return super.hidingForeign(cursor, options);
   }
 
   protected override get claimReader(): ByteReads {
-    return this.#client ?? this.stored;
-  }
-
-  #deferred(client: ByteReads): ReturnType<DeferringTransaction['rootWrites']> {
-    return (this.stored as X & DeferringTransaction).rootWrites(client);
+    return this.#cluster?.client ?? this.stored;
   }
 
   /** The order of a write and its claim is such that no row is hidden if the second of them fails. */
@@ -348,8 +278,8 @@ export class RootTransaction<X extends ByteTransaction = ByteTransaction> extend
       return claim && this.#apply(claim);
     }
     if (claim !== undefined) {
-      if (this.#client === undefined) void run(new RootKeys(stored, family).mustBeFree(key as Uint8Array));
-      else this.#deferred(this.#client);
+      if (this.#cluster === undefined) void run(new RootKeys(stored, family).mustBeFree(key as Uint8Array));
+      else this.#cluster.writes();
       this.#apply(claim);
     }
     write();
@@ -376,7 +306,6 @@ export class RootTransaction<X extends ByteTransaction = ByteTransaction> extend
     this.#deleteKeys(rangeOfDelete(operation), others);
   }
 
-  /** The range must have no encodings. */
   clearKeys(given: object = {}, options?: object): void {
     const range = sharedReachOf(given);
     if (range === undefined) return this.stored.clear(given, options);
@@ -392,9 +321,9 @@ export class RootTransaction<X extends ByteTransaction = ByteTransaction> extend
     const columnFamily = nameOfFamily(family);
     const clear = (part: UserRange): void => stored.clear({ columnFamily, ...boundsOf(part) }, options);
     if (shared === undefined) return clear(range);
-    if (this.#client !== undefined) {
+    if (this.#cluster !== undefined) {
       for (const part of [before, after]) if (part !== undefined) clear(part);
-      return this.#deferred(this.#client).deleteKeys({ family, ...shared });
+      return this.#cluster.writes().deleteKeys({ family, ...shared });
     }
     const { ranges, keys } = run(new RootKeys(stored, family).deletionOf(range)) as RootDeletion;
     ranges.forEach(clear);

@@ -4,6 +4,7 @@ import { hasCode } from '../../../base/errors.js';
 import type {
   ClusterClient,
   ClusterReadOptions,
+  ClusterScan,
   ClusterSnapshot,
   ClusterTransaction,
   Row,
@@ -165,7 +166,7 @@ export class RowReader {
       }
       const first = random.chance(1, 3) ? await scan.next() : undefined;
       if (first !== undefined) rows.push(first);
-      if ('page' in scan && random.chance(1, 3)) rows.push(...(await scan.page()));
+      if ('page' in scan && random.chance(1, 3)) rows.push(...(await (scan as ClusterScan).page()));
       if (random.chance(1, 2)) rows.push(...(await scan.take(keys.length + 1)));
       else for await (const row of scan) rows.push(row);
     } finally {

@@ -11,6 +11,9 @@ import { holdHistory } from '../../../../src/library/client/history-hold.js';
 import { reachCluster } from '../../../../src/library/client/reach-cluster.js';
 import { RUNNING_MAX } from '../../../../src/library/client/routing/call-queue.js';
 import type { ClusterTransaction } from '../../../../src/library/client/txn/transaction.js';
+import { ClientView } from '../../../../src/library/client/typed/client-view.js';
+import { BYTE_ROWS } from '../../../../src/library/encoding/call-options.js';
+import type { LockOptions } from '../../../../src/library/locks/types.js';
 import { startCluster } from '../../../support/simulated-cluster.js';
 import { text } from '../../../support/utf8.js';
 import { intercept } from '../support/intercept.js';
@@ -35,12 +38,15 @@ async function start() {
   return { world, env, calls, db, resume };
 }
 
+const lockOf = (db: ClusterClient, name: string, options?: LockOptions) =>
+  new ClientView(db, BYTE_ROWS).lock(name, options);
+
 const burst = <T>(call: (key: string) => Promise<T>): Promise<T[]> =>
   Promise.all(Array.from({ length: RUNNING_MAX + 10 }, (_, i) => call(`stuck ${i}`)));
 
 it('renews and releases a lock despite a burst of reads', async () => {
   const { world, db, resume } = await start();
-  const lock = await world.settled(db.lock('job', { ttlMs: 300 }));
+  const lock = await world.settled(lockOf(db, 'job', { ttlMs: 300 }));
   const reads = burst((key) => db.get(key));
   await world.settled(world.nap(1000));
   expect(lock.isHeld).toBe(true);
@@ -88,7 +94,7 @@ it('leaves acquisitions, and other rows of the column family, to flow control', 
     return handle();
   });
   await world.settled(db.put('l', '', { columnFamily: 'lock', ifAbsent: true }));
-  await world.settled((await world.settled(db.lock('job'))).unlock());
+  await world.settled((await world.settled(lockOf(db, 'job'))).unlock());
   expect(seen).toEqual([false, false, true]);
 });
 

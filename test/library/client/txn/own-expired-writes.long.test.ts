@@ -1,7 +1,7 @@
 /** A cluster transaction judges the expiry of its own writes at the time of its snapshot, as an embedded one does. */
 
 import { describe, expect, it } from 'vitest';
-import type { ClusterTransaction } from '../../../../src/library/client/txn/transaction.js';
+import type { ClusterTransaction } from '../../../../src/library/client/index.js';
 import { startCluster } from '../../../support/simulated-cluster.js';
 import { text } from '../../../support/utf8.js';
 

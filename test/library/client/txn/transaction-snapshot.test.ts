@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import type { Call } from '../../../../src/cluster/rpc/messages/calls.js';
-import type { ClusterTransaction } from '../../../../src/library/client/txn/transaction.js';
+import type { ClusterTransaction } from '../../../../src/library/client/index.js';
 import { SimulatedCluster, startCluster } from '../../../support/simulated-cluster.js';
 import { text } from '../../../support/utf8.js';
 import { intercept, refusal } from '../support/intercept.js';

@@ -5,6 +5,7 @@ import type { NokvError } from '../../../../src/base/errors.js';
 import type { Call } from '../../../../src/cluster/rpc/messages/calls.js';
 import { type ClusterClient, type ClusterTransaction, connectWithEnv } from '../../../../src/library/client/index.js';
 import { RECORDED_READS_MAX } from '../../../../src/library/client/txn/transaction-snapshot.js';
+import type { ClusterTransaction as ByteTransaction } from '../../../../src/library/client/txn/transaction.js';
 import { type SimulatedCluster, startCluster } from '../../../support/simulated-cluster.js';
 import { text, utf8 } from '../../../support/utf8.js';
 import { intercept, isCommitOf, refusal } from '../support/intercept.js';
@@ -90,7 +91,11 @@ describe('a view whose snapshot is refused', () => {
     ['a scanned row has expired', scan({ lt: 'f' }), expire],
     ['a scanned key has expired', scan({ lt: 'f', keysOnly: true }), expire],
     ['an open scan has fetched a changed row', (txn) => txn.scan(B_TO_D).next(), put('b3')],
-    ['a visited row has changed', (txn) => txn.visitRows(utf8('b'), () => undefined), put('b3')],
+    [
+      'a visited row has changed',
+      (txn) => (txn as unknown as { rows: ByteTransaction }).rows.visitRows(utf8('b'), () => undefined),
+      put('b3'),
+    ],
     ['it has read too many keys', manyKeys(RECORDED_READS_MAX + 1), nothing],
     ['its keys are too large', manyKeys(20, 60_000), nothing],
   ])('fails if %s', async (_, read, change) => {

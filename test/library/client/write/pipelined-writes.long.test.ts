@@ -8,7 +8,7 @@ import type { NokvError } from '../../../../src/base/errors.js';
 import { Prng } from '../../../../src/base/prng.js';
 import type { WriteCall } from '../../../../src/cluster/rpc/messages/kv.js';
 import { BUSY } from '../../../../src/cluster/rpc/request-cost.js';
-import type { ClusterClient } from '../../../../src/library/client/cluster-client.js';
+import type { ClusterClient } from '../../../../src/library/client/index.js';
 import { RUNNING_MAX } from '../../../../src/library/client/routing/call-queue.js';
 import { repetitions } from '../../../support/depth.js';
 import { startCluster } from '../../../support/simulated-cluster.js';

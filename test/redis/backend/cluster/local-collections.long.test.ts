@@ -15,6 +15,7 @@ import { rangeOf, type RowRange } from '../../../../src/engine/requests.js';
 import { createNodeEnv } from '../../../../src/env/node-env.js';
 import { ClusterAdmin } from '../../../../src/library/client/admin/cluster-admin.js';
 import { reachCluster } from '../../../../src/library/client/reach-cluster.js';
+import { byteClientOf } from '../../../../src/library/client/typed/client-view.js';
 import { repairWorkdir } from '../../../../src/library/embedded/salvage.js';
 import type { Backend, View } from '../../../../src/redis/backend.js';
 import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
@@ -127,7 +128,9 @@ it('are hidden from scans, and leave older collections readable', async () => {
   // A workdir stores its collections as clusters did before cluster version 2.
   const source = await serve();
   await run(source.backend, 0, 'SADD', 'far', ...MEMBERS);
-  await world.settled(importInto(new ClusterRows(await world.connect(), 1), await exportOf(new DbRows(source.db))));
+  await world.settled(
+    importInto(new ClusterRows(byteClientOf(await world.connect()), 1), await exportOf(new DbRows(source.db))),
+  );
   await redis('SADD', 'far', 'more');
   expect(await owners()).toEqual([1, 0]);
   await redis('COPY', 'far', 'far~');
@@ -265,7 +268,7 @@ it('pass through exports of a cluster, of a key range and of a store, and throug
 
   const other = await startCluster({ seed: 2, cuts: ['m'], stores: [1], times });
   const [gateway, client] = [await gatewayOn(other), await other.connect()];
-  const rows = new ClusterRows(client, 1);
+  const rows = new ClusterRows(byteClientOf(client), 1);
   await other.settled(importInto(rows, lines));
   expect(await gateway.exported()).toEqual(lines);
   expect(await other.settled(contentOf(gateway.backend))).toEqual(await expectedContent());

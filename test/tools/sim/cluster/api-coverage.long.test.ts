@@ -16,7 +16,6 @@ import { CLUSTER } from '../../../../src/tools/sim/scenarios/cluster.js';
 const CLASSES = [ClusterClient, ClusterTransaction, ClusterScan, TransactionScan, ClusterWatch];
 /** Only other modules of the client call these methods. */
 const INTERNAL = [
-  'ClusterClient.createTransaction',
   'ClusterClient.lockHost',
   'ClusterClient.untilWritten',
   'ClusterTransaction.run',
@@ -56,13 +55,11 @@ const OF_VIEWS = [
   'ClusterClient.holdWrites',
   'ClusterScan.hideForeign',
   'TransactionScan.hideForeign',
-  'ClusterTransaction.ownRootWrites',
+  'ClusterTransaction.rootWrites',
   'ClusterTransaction.hasWrites',
   'ClusterTransaction.strayWrites',
   'ClusterTransaction.dependOn',
 ];
-/** The scenario `locks` calls these methods. */
-const IN_SCENARIO = ['ClusterClient.lock', 'ClusterClient.tryLock', 'ClusterClient.election'];
 /**
  * The test stops as soon as every method has been called. The first two seeds are cheap, and have nearly all workloads.
  */
@@ -78,9 +75,9 @@ function spyOn(prototype: object, key: string | symbol, name: string, unused: Se
   const slot = 'get' in original ? 'get' : 'value';
   function spy(this: unknown, ...args: unknown[]): unknown {
     const frames = unused.has(name) ? new Error('where').stack?.split('\n').slice(2) : undefined;
-    // The subclasses that add encodings, and the wrapper of the root, pass each call on.
-    const caller = frames?.find((frame) => !/(typed|encoding)[/\\]encoded-|views[/\\]root[/\\]|root-host/.test(frame));
-    if (caller !== undefined && /src[/\\]sim[/\\]/.test(caller)) unused.delete(name);
+    // The views pass each call on.
+    const caller = frames?.find((frame) => !/library[/\\](handles|client[/\\]typed)[/\\]/.test(frame));
+    if (caller !== undefined && /src[/\\]tools[/\\]sim[/\\]/.test(caller)) unused.delete(name);
     return (original[slot] as Method).apply(this, args);
   }
   unused.add(name);
@@ -96,7 +93,7 @@ it('has a workload for every public call of the client', async () => {
       .map((key) => spyOn(prototype, key, `${name}.${String(key)}`, unused)),
   );
   try {
-    const exempt = [...INTERNAL, ...OF_INDEXES, ...OF_LISTS, ...OF_VIEWS, ...IN_SCENARIO];
+    const exempt = [...INTERNAL, ...OF_INDEXES, ...OF_LISTS, ...OF_VIEWS];
     expect(exempt.filter((name) => !unused.delete(name))).toEqual([]);
     const atomic = await runSeed(ATOMIC, 1, { faults: [], stormMs: 3000 });
     expect(atomic.violation).toBeUndefined();

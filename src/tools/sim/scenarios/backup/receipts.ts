@@ -7,6 +7,7 @@
 import type { Env } from '../../../../base/env.js';
 import type { Prng } from '../../../../base/prng.js';
 import { type ClusterClient, connectWithEnv } from '../../../../library/client/index.js';
+import { byteClientOf } from '../../../../library/client/typed/client-view.js';
 import { ClusterRows } from '../../../row-store/cluster-rows.js';
 import type { RowStore } from '../../../row-store/row-store.js';
 import { FAMILIES } from '../../nodes/workdir.js';
@@ -163,7 +164,7 @@ function withTransfer(
   return rows;
 }
 
-const readSnapshot = (client: ClusterClient): Promise<Rows> => readRows(new ClusterRows(client, 1));
+const readSnapshot = (client: ClusterClient): Promise<Rows> => readRows(new ClusterRows(byteClientOf(client), 1));
 
 /** Reads all rows that the audit checks. */
 export async function readRows(source: RowStore, families = FAMILIES): Promise<Rows> {

@@ -10,6 +10,7 @@ import { hasCode } from '../../../../base/errors.js';
 import type { Prng } from '../../../../base/prng.js';
 import { openDb } from '../../../../engine/db.js';
 import { connectWithEnv } from '../../../../library/client/index.js';
+import { byteClientOf } from '../../../../library/client/typed/client-view.js';
 import { restoreIntoCluster } from '../../../cluster-backup/restore/restore-cluster.js';
 import { ClusterRows } from '../../../row-store/cluster-rows.js';
 import { DbRows } from '../../../row-store/db-rows.js';
@@ -91,7 +92,9 @@ export async function restoreCluster(run: SimRun, oldHost: Machine, choice: Rest
 /** Reads the rows of the run's cluster from a new machine with this name. @throws Violation */
 export function readCluster(run: SimRun, name: string): Promise<Rows> {
   return run.call(run.newMachine(name), STEP_MS_MAX, (env) =>
-    insist(env, async () => readRows(new ClusterRows(await connectWithEnv(env, run.cluster.addresses), 1))),
+    insist(env, async () =>
+      readRows(new ClusterRows(byteClientOf(await connectWithEnv(env, run.cluster.addresses)), 1)),
+    ),
   );
 }
 
@@ -112,7 +115,7 @@ async function readOnceRestored(env: Env, addresses: readonly string[]): Promise
   const client = await insist(env, () => connectWithEnv(env, addresses, { timeoutMs: 500 }));
   for (;;) {
     try {
-      const rows = await readRows(new ClusterRows(client, 1), ['default']);
+      const rows = await readRows(new ClusterRows(byteClientOf(client), 1), ['default']);
       if (rows.size > 0) return rows;
     } catch (error) {
       if (!isExpected(error) && !hasCode(error, 'NOKV_REFUSED')) throw error;

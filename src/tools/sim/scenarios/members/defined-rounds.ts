@@ -5,7 +5,7 @@
  * writer are numbered from 1.
  */
 
-import type { ByteDb } from '../../../../library/embedded/db.js';
+import type { Db } from '../../../../library/embedded/open.js';
 import type { DefinedCollection } from '../../../../library/types/database.js';
 import { Violation } from '../../violation.js';
 
@@ -64,7 +64,7 @@ async function refusalOf(write: Promise<unknown>): Promise<string | undefined> {
   }
 }
 
-export const definePeople = (db: Pick<ByteDb, 'define'>, name = 'people'): Promise<People> =>
+export const definePeople = (db: Pick<Db, 'define'>, name = 'people'): Promise<People> =>
   db.define(name, { keyEncoding: 'utf8', valueEncoding: 'json' }) as Promise<People>;
 
 export async function withIndexes(people: People): Promise<People> {

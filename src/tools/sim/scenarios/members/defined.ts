@@ -4,7 +4,7 @@
  * visible before those calls.
  */
 
-import type { ByteDb } from '../../../../library/embedded/db.js';
+import type { Db } from '../../../../library/embedded/open.js';
 import {
   checkIndexes,
   checkResult,
@@ -52,7 +52,7 @@ export class DefinedPipelines implements Workload {
     if (people !== undefined) this.#check(user.db, people, `w${this.#steps}`);
   }
 
-  async audit(db: ByteDb): Promise<void> {
+  async audit(db: Db): Promise<void> {
     if (this.#steps === 0) return;
     const people = await definePeople(db, this.#name);
     for (const writer of this.#writers.keys()) this.#check(db, people, writer);
@@ -85,7 +85,7 @@ export class DefinedPipelines implements Workload {
     return `checkpoint/${this.#name}/${writer}`;
   }
 
-  #check(db: ByteDb, people: People, writer: string): void {
+  #check(db: Db, people: People, writer: string): void {
     const progress = this.#writers.get(writer);
     if (progress === undefined) return;
     const checkpoint = numberOf(db.get(this.#checkpointOf(writer)));

@@ -11,7 +11,7 @@ import { hasCode } from '../../../../base/errors.js';
 import { startJob } from '../../../../engine/jobs.js';
 import type { OpenOptions } from '../../../../engine/options.js';
 import { openMember } from '../../../../library/embedded/member-db.js';
-import { openBytes } from '../../../../library/embedded/open-bytes.js';
+import { byteDbOf, openBytes } from '../../../../library/embedded/open-bytes.js';
 import type { CrashPolicy } from '../../env/mem-crash.js';
 import type { MemFs, SimPlatform } from '../../env/mem-fs.js';
 import { createSimEnv } from '../../env/sim-env.js';
@@ -234,7 +234,7 @@ export class Group {
     for (;;) {
       const beganMs = env.clock.nowMs();
       try {
-        return await openMember(env, WORKDIR, options);
+        return byteDbOf(await openMember(env, WORKDIR, options));
       } catch (error) {
         const isTooEarly = readOnly && hasCode(error, 'NOKV_NOT_FOUND');
         const isSilent = hasCode(error, 'NOKV_TIMEOUT') && this.excuses.silentMs >= beganMs;

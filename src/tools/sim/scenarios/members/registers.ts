@@ -3,7 +3,7 @@
  * them.
  */
 
-import type { Db } from '../../../../engine/db.js';
+import type { Db } from '../../../../library/embedded/open.js';
 import { History } from '../../check/history.js';
 import type { Value } from '../../check/register.js';
 import type { Counts } from '../../counts.js';
@@ -34,7 +34,7 @@ export class MemberRegisters implements Workload {
     if (random.chance(1, 2)) {
       const set = { kind: 'set', value: random.chance(1, 8) ? undefined : value } as const;
       const open = this.#history.begin(name, key, set);
-      const { outcome } = await call(user, () => writeValue(db, key, set.value));
+      const { outcome } = await call(user, () => writeValue(db.engine, key, set.value));
       if (outcome === 'done') open.done(set);
       else if (outcome === 'none') open.dropped();
       return;

@@ -4,9 +4,9 @@
  */
 
 import type { NokvError } from '../../../../base/errors.js';
-import type { Db } from '../../../../engine/db.js';
 import type { Snapshot } from '../../../../engine/read-state/snapshot.js';
-import type { Transaction } from '../../../../engine/txn/transaction.js';
+import type { Db } from '../../../../library/embedded/open.js';
+import type { Transaction } from '../../../../library/embedded/row-calls.js';
 import { type RecordedTransaction, TransactionHistory } from '../../check/transaction-history.js';
 import type { WrittenRow } from '../../nodes/workdir.js';
 import { pick, pickSome } from '../../pick.js';

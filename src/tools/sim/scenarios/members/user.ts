@@ -5,7 +5,7 @@
 import type { Clock } from '../../../../base/env.js';
 import { hasCode, NokvError, TransactionDoneError } from '../../../../base/errors.js';
 import type { Prng } from '../../../../base/prng.js';
-import type { ByteDb } from '../../../../library/embedded/db.js';
+import type { Db } from '../../../../library/embedded/open.js';
 import { SILENCE_MS_MAX } from '../../../../library/multi-process/protocol.js';
 import type { Counts, Outcome } from '../../counts.js';
 import { stackOf, Violation } from '../../violation.js';
@@ -17,9 +17,9 @@ export interface Workload {
   /** Reads synchronously. This may happen between any two steps of the owner. */
   look?(user: User): void;
   /** Checks the whole history against the final state, which a program without `multiProcess` has opened. */
-  audit?(db: ByteDb): Promise<void> | void;
+  audit?(db: Db): Promise<void> | void;
   /** Checks that a power loss has left all that was acknowledged or delivered with the durability `disk`. */
-  auditSurvivors?(db: ByteDb): void;
+  auditSurvivors?(db: Db): void;
 }
 
 /** The wall times until which faults have lasted, or will last. */
@@ -38,7 +38,7 @@ export interface UserParts {
   /** The name of the process. A process that replaces it has another name, but the same slot. */
   readonly name: string;
   readonly slot: number;
-  readonly db: ByteDb;
+  readonly db: Db;
   readonly clock: Clock;
   readonly random: Prng;
   readonly counts: Counts;

@@ -4,8 +4,8 @@
  */
 
 import type { OpenOptions } from '../../../../engine/options.js';
-import type { ByteDb } from '../../../../library/embedded/db.js';
 import { openBytes } from '../../../../library/embedded/open-bytes.js';
+import type { Db } from '../../../../library/embedded/open.js';
 import type { SimRun } from '../../run.js';
 import { violationOf } from '../../violation.js';
 import { checkWaits, type WaitingProgram } from '../../workloads/waiting.js';
@@ -13,7 +13,7 @@ import { EVENT_KINDS } from '../../world/event-kind.js';
 import type { Program } from '../../world/shared-machine.js';
 import { CALM_MS, type Group } from './group.js';
 
-const waitingProgram = ({ env, process }: Program, db: ByteDb): WaitingProgram => ({
+const waitingProgram = ({ env, process }: Program, db: Db): WaitingProgram => ({
   db,
   clock: env.clock,
   pause: (ms) => process.stall(1000 * ms),

@@ -36,23 +36,7 @@ export interface Caller {
 type Call = (caller: Caller) => Promise<unknown>;
 
 /** These members of the client send no request for rows. */
-type Local =
-  | 'indexHost'
-  | 'byteIndexHost'
-  | 'collection'
-  | 'hasByteRows'
-  | 'holdWrites'
-  | 'writeExempt'
-  | 'regionRangeOf'
-  | 'countOwn'
-  | 'writeExpanded'
-  | 'clearPlanned'
-  | 'isClosed'
-  | 'liveHost'
-  | 'lockHost'
-  | 'status'
-  | 'sync'
-  | 'untilWritten';
+type Local = 'name' | 'rowTypes' | 'collection' | 'hasByteRows' | 'isClosed' | 'status' | 'sync';
 /**
  * These methods send the same requests as `get`, `getMany`, `put`, `add`, `scan`, `watch`, `clear`, `update` or
  * `transaction`.
@@ -72,7 +56,7 @@ type Alias =
   | 'begin'
   | 'define';
 /** `close` has a drill of its own (drills.ts). */
-type Method = Exclude<keyof ClusterClient, Local | Alias | 'close' | 'strayWrites' | symbol>;
+type Method = Exclude<keyof ClusterClient, Local | Alias | 'close' | symbol>;
 
 /** Every row holds a number, so that `add` and INCR accept what any other call has written. */
 export const VALUE = '1';

@@ -5,8 +5,10 @@
 
 import type { Env } from '../../../../base/env.js';
 import type { Prng } from '../../../../base/prng.js';
+import { ClusterClient as ByteClient } from '../../../../library/client/cluster-client.js';
 import { type ConnectOptions, reachCluster, type ReachedCluster } from '../../../../library/client/reach-cluster.js';
-import { type ByteClient, EncodedClient } from '../../../../library/client/typed/encoded-client.js';
+import { OpenClient } from '../../../../library/client/typed/client-view.js';
+import { BYTE_ROWS } from '../../../../library/encoding/call-options.js';
 import type { Workers } from '../../../../redis/backend/worker/worker-call.js';
 import { RedisError } from '../../../../redis/protocol/reply.js';
 import type { RedisConnection } from '../../../redis-import/redis-connection.js';
@@ -58,7 +60,8 @@ export class Side {
       if (reply instanceof RedisError) throw new Error(reply.text);
       return reply;
     };
-    return { env, calls, redis, db: new EncodedClient(env, calls, nodes) as ByteClient };
+    const db = new OpenClient(new ByteClient(env, calls, nodes), BYTE_ROWS) as unknown as Client['db'];
+    return { env, calls, redis, db };
   }
 
   async #connectToGateway(): Promise<RedisConnection> {

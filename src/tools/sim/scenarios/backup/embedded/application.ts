@@ -9,8 +9,10 @@ import { runOffThread } from '../../../../../base/files/sync-steps.js';
 import type { Prng } from '../../../../../base/prng.js';
 import type { OpenOptions } from '../../../../../engine/options.js';
 import { openFor } from '../../../../../engine/recovery/recovery.js';
-import { ByteDb } from '../../../../../library/embedded/db.js';
+import { BackendDb } from '../../../../../library/embedded/backend-db.js';
 import { openMember } from '../../../../../library/embedded/member-db.js';
+import { byteDbOf } from '../../../../../library/embedded/open-bytes.js';
+import type { Db } from '../../../../../library/embedded/open.js';
 import { LOSE_UNSYNCED } from '../../../env/mem-crash.js';
 import { ENGINE, WORKDIR } from '../../../nodes/workdir.js';
 import { pick, sample } from '../../../pick.js';
@@ -31,7 +33,7 @@ const LAST_REQUEST_MS = 1000;
 /** A process that has opened the database. */
 export interface Instance {
   readonly program: Program;
-  readonly db: ByteDb;
+  readonly db: Db;
 }
 
 export const isAlive = ({ program }: Instance): boolean => !program.process.isDead;
@@ -200,8 +202,8 @@ export class Application {
     const db = await this.call(program, 'open', (env) =>
       options.multiProcess
         ? openMember(env, WORKDIR, options)
-        : openFor(env, WORKDIR, options, (core) => new ByteDb(env, core.workdir, core.options, core)),
+        : openFor(env, WORKDIR, options, (core) => new BackendDb(env, core.workdir, core.options, core)),
     );
-    if (db !== undefined) this.#instances.push({ program, db });
+    if (db !== undefined) this.#instances.push({ program, db: byteDbOf(db) });
   }
 }

@@ -5,7 +5,7 @@
 import type { Env } from '../../../../../base/env.js';
 import type { Prng } from '../../../../../base/prng.js';
 import { TableWriter } from '../../../../../engine/external/table-writer.js';
-import type { ByteDb } from '../../../../../library/embedded/db.js';
+import type { Db } from '../../../../../library/embedded/open.js';
 import type { Outcome } from '../../../counts.js';
 import { WORKDIR } from '../../../nodes/workdir.js';
 import { pick } from '../../../pick.js';
@@ -18,7 +18,7 @@ import type { Application } from './application.js';
 import type { Write } from './timeline.js';
 
 type Operation = { type: 'put'; key: string; value: string } | { type: 'del'; key: string };
-type Apply = (db: ByteDb, write: Write, env: Env) => Promise<unknown>;
+type Apply = (db: Db, write: Write, env: Env) => Promise<unknown>;
 
 interface WriteOptions {
   readonly mayFail?: boolean;
