@@ -61,8 +61,9 @@ describe('the picture of the engine', () => {
     expect(names.toSorted()).toEqual(readdirSync(join(ROOT, 'src/engine')).toSorted());
     const parts = names.map((name) => `engine/${name}`);
     const comment = 'A part of engine imports only the parts before it.';
-    for (const [i, part] of parts.entries())
+    for (const [i, part] of parts.entries()) {
       expect(importableFrom(part, parts, comment)).toEqual(parts.slice(0, i + 1));
+    }
   });
 });
 
