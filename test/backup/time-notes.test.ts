@@ -8,7 +8,7 @@ import { backupWorkdir } from '../../src/backup/backups.js';
 import { readTimeNote } from '../../src/backup/time-notes.js';
 import { LAST_BACKUP_NAME, LAST_CHECKPOINT_NAME } from '../../src/engine/files/file-names.js';
 import { open } from '../../src/index.js';
-import type { Db } from '../../src/library/embedded/open.js';
+import type { Db } from '../../src/library/types/embedded.js';
 import type { SimEnv } from '../../src/tools/sim/env/sim-env.js';
 import { hasPosix } from '../support/requires.js';
 import { BACKUPS, openOn } from './backup-fixture.js';

@@ -2,7 +2,7 @@
 
 import { expect, expectTypeOf, vi } from 'vitest';
 import type { TypedClient } from '../../src/library/client/index.js';
-import type { Db } from '../../src/library/embedded/open.js';
+import type { Db } from '../../src/library/types/embedded.js';
 import { IS_FULL } from '../support/depth.js';
 import type { Shape } from './shapes.js';
 

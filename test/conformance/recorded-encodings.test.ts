@@ -2,9 +2,9 @@
 
 import { describe, expect, it, vi } from 'vitest';
 import { IN_METADATA } from '../../src/base/rows/metadata-key.js';
-import type { Db } from '../../src/library/embedded/open.js';
 import { recordKeyOf } from '../../src/library/encoding/encoding-record.js';
 import type { Database } from '../../src/library/types/database.js';
+import type { Db } from '../../src/library/types/embedded.js';
 import { type Form, type FormName, startClusterForm, startEmbedded, STORED, storedKey } from './forms.js';
 
 const JSON_ROWS = { keyEncoding: 'utf8', valueEncoding: 'json' } as const;

@@ -3,8 +3,8 @@
 import { describe, expect, it } from 'vitest';
 import type { Change } from '../../src/base/rows/change.js';
 import { splitCollectionKey } from '../../src/base/rows/collection-key.js';
-import type { Db } from '../../src/library/embedded/open.js';
 import type { Database, DatabaseScan } from '../../src/library/types/database.js';
+import type { Db } from '../../src/library/types/embedded.js';
 import { hexOf, markedHashes } from '../support/marked-hashes.js';
 import { type Form, type FormName, startClusterForm, startEmbedded, STORED, storedKey } from './forms.js';
 

@@ -8,7 +8,8 @@ import { checkWorkdir } from '../../src/engine/inspect/check-workdir.js';
 import type { OpenOptions } from '../../src/engine/options.js';
 import { openClusterDb } from '../../src/engine/region/cluster-db.js';
 import { valueLogBytes } from '../../src/engine/sst/table-meta.js';
-import { type Db, openDb } from '../../src/library/embedded/open.js';
+import { openDb } from '../../src/library/embedded/open.js';
+import type { Db } from '../../src/library/types/embedded.js';
 import type { SimEnv } from '../../src/tools/sim/env/sim-env.js';
 import { createDbEnv, rowsOf, text, WORKDIR } from './db-fixture.js';
 

@@ -68,7 +68,7 @@ export const TABLE_OPTION_NAMES: ReadonlySet<string> = new Set([
 ]);
 const NAME_PATTERN = /^[\w.-]{1,100}$/;
 
-/** Builds SST files for `Db.ingest` from rows in key order. `openTableWriter` returns it. */
+/** Implements the public interface of the same name, which documents the methods (library/types/embedded.ts). */
 export class TableWriter {
   readonly #env: Env;
   readonly #outputs: ExternalOutputs;
@@ -85,23 +85,14 @@ export class TableWriter {
     });
   }
 
-  /** The number of rows and deletes that were added, without range deletes. */
   get entries(): number {
     return this.#outputs.entries;
   }
 
-  /** The approximate size of all tables so far, in bytes. */
   get bytes(): number {
     return this.#outputs.bytes;
   }
 
-  /**
-   * Adds a row, whose key must sort after the previous one. The key and the value are copied. With `version`, a key may
-   * be added several times, with the highest version first.
-   * @throws NOKV_INVALID if the key is out of order.
-   * @throws NOKV_IO if a file cannot be written.
-   * @throws NOKV_CLOSED after `finish` or `abort`.
-   */
   put(key: Key, value: Value, options?: TablePutOptions): void {
     this.#mustBeOpen('put');
     const bytes = valueBytes(value);
@@ -114,7 +105,6 @@ export class TableWriter {
     this.#add(family, key, checkVersion(options.version), KIND_PUT, expiresAt, bytes);
   }
 
-  /** Adds a delete, which applies to the data that the database holds before the ingest. @throws the errors of `put` */
   del(key: Key, options: TableDeleteOptions = {}): void {
     this.#mustBeOpen('del');
     const family = familyOf(options, NAMES.laterDelete);
@@ -122,10 +112,6 @@ export class TableWriter {
     this.#add(family, key, version, KIND_DELETE, NO_EXPIRY, EMPTY_BYTES);
   }
 
-  /**
-   * Adds a delete of everything that the database holds in [start, end) before the ingest. Rows of the same tables are
-   * not affected. Call it before adding any row at or after `start`. @throws the errors of `put`
-   */
   deleteRange(start: Key, end: Key, options: TableDeleteOptions = {}): void {
     this.#mustBeOpen('deleteRange');
     const family = familyOf(options, NAMES.laterDelete);
@@ -135,11 +121,6 @@ export class TableWriter {
     this.#outputs.addRangeTombstone({ lower, upper, version: version ?? seq, seq });
   }
 
-  /**
-   * Ends the last table, and resolves when the files and their directory are durable. If nothing was added, it creates
-   * no file.
-   * @throws NOKV_IO if a file cannot be written or synced.
-   */
   async finish(): Promise<BuiltTable[]> {
     this.#mustBeOpen('finish');
     this.#isDone = true;
@@ -151,7 +132,6 @@ export class TableWriter {
     }
   }
 
-  /** Removes the written files. It is idempotent, and does nothing after `finish`. */
   async abort(): Promise<void> {
     if (this.#isDone) return;
     this.#isDone = true;

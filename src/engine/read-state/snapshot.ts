@@ -10,16 +10,28 @@ import type { ReadState } from './read-view.js';
  * A consistent view of the database at one point in time. Close it, because an open snapshot keeps old versions on
  * disk.
  */
-export class Snapshot {
+export interface Snapshot {
   /** The snapshot sees the writes up to this sequence number. */
   readonly seq: number;
   /** The wall-clock time, in milliseconds, at which reads with this snapshot evaluate expiry. */
   readonly createdMs: number;
+  /** True until the snapshot or its database is closed. */
+  readonly isOpen: boolean;
   /**
    * In a read-only database, the memtables and tables at the time of the snapshot. The writing process does not keep
    * old versions for this snapshot, so the snapshot pins the files itself. Undefined in a writable database, where
    * reads use the current state. @internal
    */
+  readonly state: ReadState | undefined;
+  /** Releases the versions that only this snapshot sees. It may be called repeatedly. */
+  close(): void;
+  /** Calls `close` at the end of a `using` block. */
+  [Symbol.dispose](): void;
+}
+
+class OpenSnapshot implements Snapshot {
+  readonly seq: number;
+  readonly createdMs: number;
   readonly state: ReadState | undefined;
   #registry: SnapshotRegistry | undefined;
 
@@ -32,7 +44,6 @@ export class Snapshot {
     state?.retain();
   }
 
-  /** True until the snapshot or its database is closed. */
   get isOpen(): boolean {
     return this.#registry !== undefined;
   }
@@ -40,7 +51,6 @@ export class Snapshot {
   /**
    * Checks that the snapshot is open and belongs to `registry`. Its sequence number is meaningless in another database.
    * @throws ClosedError; RangeError if it belongs to another database
-   * @internal
    */
   mustBeOpenOf(registry: SnapshotRegistry): void {
     if (this.#registry === registry) return;
@@ -48,7 +58,6 @@ export class Snapshot {
     throw rangeError('Cannot read from this snapshot: it belongs to another database');
   }
 
-  /** Releases the versions that only this snapshot sees. It may be called repeatedly. */
   close(): void {
     const registry = this.#registry;
     if (registry === undefined) return;
@@ -57,7 +66,6 @@ export class Snapshot {
     this.state?.release();
   }
 
-  /** Calls `close` at the end of a `using` block. */
   [Symbol.dispose](): void {
     this.close();
   }
@@ -94,7 +102,7 @@ export class SnapshotRegistry {
   }
 
   create(seq: number, nowMs: number, state?: ReadState): Snapshot {
-    const snapshot = new Snapshot(seq, nowMs, this, state);
+    const snapshot = new OpenSnapshot(seq, nowMs, this, state);
     this.#open.add(snapshot);
     return snapshot;
   }
@@ -109,7 +117,7 @@ export class SnapshotRegistry {
    */
   check(snapshot: Snapshot | undefined): void {
     if (snapshot === undefined) return;
-    if (!(snapshot instanceof Snapshot)) {
+    if (!(snapshot instanceof OpenSnapshot)) {
       throw typeError('Cannot read from this snapshot: the value is not a snapshot');
     }
     snapshot.mustBeOpenOf(this);

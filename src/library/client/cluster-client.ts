@@ -1,6 +1,6 @@
 /**
- * The public client of a cluster. It has the method names, options and errors of the embedded database (engine/db.ts),
- * so code that uses `await` and `for await` runs on both.
+ * The byte-level client of a cluster. It has the method names, options and errors of the embedded database
+ * (engine/db.ts). Programs get a view of it, whose calls library/types/calls.ts documents.
  *
  * This file declares the methods and checks their options. The layers below it are:
  *
@@ -37,40 +37,35 @@ import { OpenCollections } from '../indexes/open-collections.js';
 import type { LockHost } from '../locks/host.js';
 import { LocalEvents } from '../locks/local-events.js';
 import type { LiveHost } from '../queries/feeds.js';
+import type {
+  ClusterBeginOptions,
+  ClusterCountOptions,
+  ClusterCountRange,
+  ClusterDeleteOptions,
+  ClusterDeleteRangeOptions,
+  ClusterGetOptions,
+  ClusterPutOptions,
+  ClusterRange,
+  ClusterReadOptions,
+  ClusterScanOptions,
+  ClusterTransactionOptions,
+  ClusterWatchOptions,
+} from '../types/cluster-options.js';
 import { type ClusterCalls, resultOf } from './cluster-calls.js';
 import { type ClusterScan, ownValue, type RemoteForeignRows } from './cluster-scan.js';
 import { ClusterSnapshot } from './cluster-snapshot.js';
 import { holdHistory } from './history-hold.js';
-import {
-  checkOptions,
-  type ClusterCountOptions,
-  type ClusterCountRange,
-  type ClusterDeleteOptions,
-  type ClusterDeleteRangeOptions,
-  type ClusterGetOptions,
-  type ClusterPutOptions,
-  type ClusterRange,
-  type ClusterReadOptions,
-  type ClusterScanOptions,
-  type KeyBytes,
-  names,
-} from './options.js';
+import { checkOptions, type KeyBytes, names } from './options.js';
 import { clearedRange, countRows, estimateRows } from './ranges.js';
 import type { Nodes } from './routing/nodes.js';
 import { READ_NAMES, RowReader } from './row-reader.js';
 import { ClusterRowWriter, type PlannedClear } from './row-writer.js';
 import { ManagedAttempt } from './txn/managed-attempt.js';
-import { type ClusterBeginOptions, ClusterTransaction, type TransactionHost } from './txn/transaction.js';
+import { ClusterTransaction, type TransactionHost } from './txn/transaction.js';
 import { entryOf, GET_ENTRY } from './updates.js';
-import { ClusterWatch, type ClusterWatchOptions } from './watch/cluster-watch.js';
+import { ClusterWatch } from './watch/cluster-watch.js';
 import { WatchCalls } from './watch/watch-calls.js';
 import { Contention } from './write/contention.js';
-
-/** The options of `ClusterClient.transaction`. */
-export interface ClusterTransactionOptions extends Omit<ClusterBeginOptions, 'readOnly'>, WriteOptions {
-  /** How often the function is run again after a ConflictError, from 0 to 1000. Default: 10. */
-  readonly retries?: number;
-}
 
 const COUNT_RANGE_NAMES = names('columnFamily gte gt lte lt prefix snapshot asOf staleMs');
 const COUNT_NAMES = names('signal');
@@ -143,12 +138,6 @@ export class ClusterClient {
   /**
    * Returns the value of a key, or undefined if the key does not exist or has expired. The caller owns the result. At
    * most one of `snapshot`, `asOf` and `staleMs` may be set.
-   * @example
-   * ```ts
-   * await db.put('user:42', { name: 'Ada' });
-   * console.log((await db.get('user:42')).name); // Ada
-   * console.log(await db.get('user:43')); // undefined
-   * ```
    * @throws NOKV_TIMEOUT if the read does not finish within the `timeoutMs` of `connect`.
    * @throws NOKV_BUSY if too many calls are waiting.
    * @throws NOKV_ENCODING if the stored value does not match the encoding of the read.
@@ -164,13 +153,6 @@ export class ClusterClient {
   /**
    * Like `get`, but also returns the version and the expiry time of the row. Pass the version as `ifVersion` to write
    * the row only if it has not changed.
-   * @example
-   * ```ts
-   * await db.put('stock', 10);
-   * const { value, version } = await db.getEntry('stock');
-   * await db.put('stock', value - 1, { ifVersion: version });
-   * console.log(await db.get('stock')); // 9
-   * ```
    * @throws the errors of `get`
    */
   async getEntry(key: Key, options: ClusterReadOptions = {}): Promise<RowEntry | undefined> {
@@ -180,11 +162,6 @@ export class ClusterClient {
   /**
    * Returns the values of several keys from one snapshot, in the order of the keys. An absent key gives undefined.
    * @throws (rejects) the errors of `get`
-   * @example
-   * ```ts
-   * await db.put('a', 1);
-   * console.log(await db.getMany(['a', 'b'])); // [ 1, undefined ]
-   * ```
    */
   async getMany(keys: readonly Key[], options: ClusterReadOptions = {}): Promise<(Uint8Array | undefined)[]> {
     const found = await this.#reader.read('getMany', checkKeys(keys), options);
@@ -195,14 +172,6 @@ export class ClusterClient {
    * Takes a snapshot of all keys. It has every write that was acknowledged before the call, and none that begins after
    * the promise has resolved. Pass it as the option `snapshot` of a read. It stays readable beyond the history window,
    * so close it to let the stores drop old versions.
-   * @example
-   * ```ts
-   * await db.put('price', 10);
-   * const snapshot = await db.snapshot();
-   * await db.put('price', 12);
-   * console.log(await db.get('price', { snapshot })); // 10
-   * snapshot.close();
-   * ```
    * @throws NOKV_TIMEOUT after `timeoutMs`, also if the cluster has several regions and PD does not respond.
    */
   async snapshot(): Promise<ClusterSnapshot> {
@@ -226,16 +195,6 @@ export class ClusterClient {
    * Returns the rows of a range in bytewise key order, from one snapshot. All given bounds apply, and a scan without
    * bounds covers the whole column family. Iterate with `for await`, or call `next` or `take` and then
    * `ClusterScan.close`.
-   * @example
-   * ```ts
-   * await db.put('user:1', 'Ada');
-   * await db.put('user:2', 'Alan');
-   * for await (const { key, value } of db.scan({ prefix: 'user:' })) {
-   *   console.log(key, value); // user:1 Ada, user:2 Alan
-   * }
-   * const [last] = await db.scan({ prefix: 'user:', reverse: true, limit: 1 }).take(1);
-   * console.log(last.value); // Alan
-   * ```
    * @throws NOKV_CHANGED, while the rows are read, if the scan outlives the history window.
    * @throws the errors of `get`, while the rows are read
    */
@@ -245,12 +204,6 @@ export class ClusterClient {
 
   /**
    * Counts the rows of a range exactly, in one snapshot. It reads every key of the range, so `estimate` is cheaper.
-   * @example
-   * ```ts
-   * await db.put('user:42', 'Ada');
-   * await db.put('user:43', 'Alan');
-   * console.log(await db.count({ prefix: 'user:' })); // 2
-   * ```
    * @throws the errors of `get`, or the reason of `options.signal`
    */
   async count(range: ClusterCountRange = {}, options: ClusterCountOptions = {}): Promise<number> {
@@ -284,13 +237,6 @@ export class ClusterClient {
    * Deletes the rows of a range, or **all rows** if no range is given. The delete is atomic up to 10,000 rows and 1 MiB
    * of keys. A larger range is deleted in key order, in atomic steps of that size, and rows that other clients write
    * meanwhile may survive.
-   * @example
-   * ```ts
-   * await db.put('cache:a', 1);
-   * await db.put('user:42', 'Ada');
-   * await db.clear({ prefix: 'cache:' });
-   * console.log(await db.count()); // 1
-   * ```
    * @throws NOKV_INVALID if a bound is misspelt or `undefined`, or if no key can lie within the bounds. Nothing was
    * deleted.
    * @throws the errors of `put`. If a part of the range has been deleted, `error.outcome` is `unknown`, so call `clear`
@@ -304,24 +250,6 @@ export class ClusterClient {
    * Streams the committed changes to a range, starting now or after the token `after`. Each change is delivered exactly
    * once, also when nodes fail and when regions split, merge or move. Concurrent writes of one key can arrive as one
    * change, the last of them. See docs/guides/watch.md.
-   * @example
-   * ```ts
-   * const watch = db.watch({ prefix: 'user:' });
-   * await db.put('user:1', 'Ada');
-   * let token;
-   * for await (const change of watch) {
-   *   console.log(change.type, change.key); // put user:1
-   *   token = change.token; // save it once the change is processed
-   *   break;
-   * }
-   *
-   * // Later, even after a restart, continue after the saved token.
-   * await db.del('user:1');
-   * for await (const change of db.watch({ prefix: 'user:', after: token })) {
-   *   console.log(change.type, change.key); // del user:1
-   *   break;
-   * }
-   * ```
    * @throws NOKV_HISTORY_GONE, from the loop, if the token is older than the history window.
    * @throws NOKV_INVALID if the token is malformed, or from another cluster.
    * @throws NOKV_ENCODING, from the loop, if a change cannot be decoded.
@@ -337,18 +265,6 @@ export class ClusterClient {
    *
    * After an error, `error.outcome` is `none` if the write was not applied and never will be. It is `unknown` if the
    * write may be applied, now or later. See docs/reference/guarantees.md.
-   * @example
-   * ```ts
-   * import { hasCode } from 'nokv/client';
-   *
-   * await db.put('user:42', { name: 'Ada' });
-   * await db.put('session:1', 'token', { ttlMs: 60_000 }); // expires in a minute
-   * try {
-   *   await db.put('user:42', { name: 'Eve' }, { ifAbsent: true });
-   * } catch (error) {
-   *   console.log(hasCode(error, 'NOKV_CONFLICT')); // true
-   * }
-   * ```
    * @throws NOKV_CONFLICT if `ifAbsent`, `ifValue` or `ifVersion` does not hold. Nothing was written.
    * @throws NOKV_TIMEOUT if the write was not acknowledged within the `timeoutMs` of `connect`. Check `error.outcome`
    * before you write again.
@@ -372,11 +288,6 @@ export class ClusterClient {
    * Adds `operand`, which may be negative, to the number that a key holds, and resolves to the new number. The leader
    * of the region applies it exactly once, and concurrent calls never conflict. An absent key gets the operand and the
    * expiry of the options, and an existing key keeps its expiry. See docs/guides/transactions.md.
-   * @example
-   * ```ts
-   * console.log(await db.add('visits', 1)); // 1
-   * console.log(await db.add('visits', 10)); // 11
-   * ```
    * @throws NOKV_ENCODING if the key holds no number.
    * @throws NOKV_INVALID if the result would exceed ±(2^53 - 1).
    * @throws NOKV_REFUSED before cluster version 2.
@@ -404,12 +315,6 @@ export class ClusterClient {
 
   /**
    * Deletes a key. Deleting a key that does not exist is not an error.
-   * @example
-   * ```ts
-   * await db.put('job:1', 'done');
-   * await db.del('job:1', { ifValue: 'done' }); // only if no other writer has changed it
-   * console.log(await db.has('job:1')); // false
-   * ```
    * @throws the errors of `put`
    */
   async del(key: Key, options: ClusterDeleteOptions = {}): Promise<void> {
@@ -422,12 +327,6 @@ export class ClusterClient {
   /**
    * Deletes every key from `start` up to, but not including, `end`. The delete is atomic, also across regions, so its
    * size is limited. `clear` has no limit, but is atomic only for small ranges.
-   * @example
-   * ```ts
-   * for (const day of ['01', '02', '03']) await db.put(`log:${day}`, 'text');
-   * await db.deleteRange('log:01', 'log:03');
-   * console.log(await db.count({ prefix: 'log:' })); // 1
-   * ```
    * @throws NOKV_INVALID unless `start` sorts before `end`, or if the range has more than 50,000 rows or 4 MiB of keys
    * in one region, or four times as much in all.
    * @throws NOKV_REFUSED before cluster version 2.
@@ -451,15 +350,6 @@ export class ClusterClient {
    *
    * An operation takes no `durability` of its own. With `in: collection`, it applies to that collection. All conditions
    * must hold in the state before the batch, and all TTLs count from one instant.
-   * @example
-   * ```ts
-   * await db.batch([
-   *   { type: 'put', key: 'order:1', value: { cents: 450 }, ifAbsent: true },
-   *   { type: 'add', key: 'revenue', value: 450 },
-   *   { type: 'del', key: 'cart:1' },
-   * ]);
-   * console.log(await db.get('revenue')); // 450
-   * ```
    * @throws NOKV_CONFLICT if a condition does not hold. Nothing was written.
    * @throws NOKV_INVALID if the batch exceeds 16 MiB or 100,000 operations.
    * @throws the errors of `put`, `add` and `deleteRange`
@@ -473,17 +363,6 @@ export class ClusterClient {
   /**
    * Begins a transaction, which the caller must end with `commit` or `rollback`. No request is sent before its first
    * read. Prefer `transaction`, which ends it and retries conflicts.
-   * @example
-   * ```ts
-   * const txn = db.begin();
-   * try {
-   *   txn.put('visits', ((await txn.get('visits')) ?? 0) + 1);
-   *   await txn.commit();
-   * } finally {
-   *   txn.rollback(); // does nothing after the commit
-   * }
-   * console.log(await db.get('visits')); // 1
-   * ```
    */
   begin(options: ClusterBeginOptions = {}): ClusterTransaction {
     if (this.#calls.isClosed) throw new ClosedError('begin', 'client');
@@ -495,18 +374,6 @@ export class ClusterClient {
    * Runs `fn` in a transaction, commits it, and resolves to the result of `fn`. After a conflict, `fn` runs again in a
    * new transaction, so it must have no side effects. If `fn` throws, the transaction is rolled back and the error is
    * rethrown. See docs/guides/transactions.md.
-   * @example
-   * ```ts
-   * await db.put('account:1', 100);
-   * const left = await db.transaction(async (txn) => {
-   *   const balance = await txn.get('account:1');
-   *   if (balance < 10) throw new Error('Not enough money'); // rolls back
-   *   txn.put('account:1', balance - 10);
-   *   txn.add('account:2', 10);
-   *   return balance - 10;
-   * });
-   * console.log(left); // 90
-   * ```
    * @throws NOKV_CONFLICT if the last retry has conflicted too. Nothing was written.
    * @throws NOKV_TIMEOUT if a read or the commit takes too long. If `error.outcome` is `unknown`, the transaction may
    * have committed.
@@ -682,11 +549,6 @@ export class ClusterClient {
    * Refuses new calls, ends all watches, waits for the calls in flight, and closes the connections. A call of several
    * steps, such as `clear` or a transaction, rejects with NOKV_CLOSED at its next step. `close` may be called
    * repeatedly.
-   * @example
-   * ```ts
-   * await db.close();
-   * console.log(db.isClosed); // true
-   * ```
    */
   async close(): Promise<void> {
     this.#lockEvents.close();

@@ -12,9 +12,8 @@ import type { EncodingOptions } from '../encoding/row-format.js';
 import type { As, Asked, SomeEncodings, TypedEncodings } from '../encoding/types.js';
 import { ClusterClient as ByteClient } from './cluster-client.js';
 import { type ConnectOptions, reachCluster } from './reach-cluster.js';
-import type { ByteClient as ClusterClient } from './typed/byte-types.js';
 import { OpenClient } from './typed/client-view.js';
-import type { TypedClient } from './typed/typed-client.js';
+import type { ClusterClient, TypedClient } from './typed/typed-client.js';
 
 type Addresses = string | readonly string[];
 
@@ -118,8 +117,33 @@ export type {
   IndexValue,
   StepOptions,
 } from '../indexes/types.js';
-export type { ClusterCollection, TypedBatchInput, TypedClient } from './typed/typed-client.js';
-export type { ClusterPage, TypedRow, TypedScan } from './typed/typed-scan.js';
+export type { TypedClient } from './typed/typed-client.js';
+export type {
+  ClusterCollection,
+  ClusterPage,
+  TypedBatchInput,
+  TypedRow,
+  TypedScan,
+  TypedTransaction,
+} from '../types/cluster.js';
+export type {
+  ClusterBatchInput,
+  ClusterBeginOptions,
+  ClusterCountOptions,
+  ClusterCountRange,
+  ClusterDeleteOptions,
+  ClusterDeleteRangeOptions,
+  ClusterGetOptions,
+  ClusterIsolation,
+  ClusterPageOptions,
+  ClusterPutOptions,
+  ClusterRange,
+  ClusterReadOptions,
+  ClusterScanOptions,
+  ClusterTransactionOptions,
+  ClusterWatchOptions,
+  TransactionPutOptions,
+} from '../types/cluster-options.js';
 export { endOf, type PrefixEnd, type TupleEnd } from '../../base/prefix-end.js';
 export type {
   Filter,
@@ -132,31 +156,18 @@ export type {
   Query,
 } from '../queries/types.js';
 export type { Page } from '../queries/page-types.js';
-export type { TypedTransaction } from './typed/typed-transaction.js';
-export type { ByteTransaction as ClusterTransaction } from './typed/byte-types.js';
 export type { ClusterClient, ConnectOptions };
-export type { ClusterTransactionOptions } from './cluster-client.js';
-export type { ClusterSnapshot } from './cluster-snapshot.js';
+export type { RangeEstimate } from '../../engine/estimate/range-estimate.js';
 export type {
-  ClusterBatchInput,
-  ClusterCountOptions,
-  ClusterCountRange,
-  ClusterDeleteOptions,
-  ClusterDeleteRangeOptions,
-  ClusterGetOptions,
-  ClusterPageOptions,
-  ClusterPutOptions,
-  ClusterRange,
-  ClusterReadOptions,
-  ClusterScanOptions,
-} from './options.js';
-export type { RangeEstimate } from '../../cluster/rpc/messages/kv.js';
-export type { ClusterSavepoint } from './txn/write-buffer.js';
-export type { ClusterBeginOptions, ClusterIsolation, TransactionPutOptions } from './txn/transaction.js';
-export type { TransactionScan } from './txn/transaction-scan.js';
-export type { ClusterWatch, ClusterWatchOptions } from './watch/cluster-watch.js';
+  ClusterSavepoint,
+  ClusterScan,
+  ClusterSnapshot,
+  ClusterTransaction,
+  ClusterWatch,
+  TransactionScan,
+} from '../types/cluster.js';
 export type { Change, DeleteChange, PutChange } from '../../base/rows/change.js';
-export type { ClusterScan, Row } from './cluster-scan.js';
+export type { Row } from './cluster-scan.js';
 export type { Election, GuardedTransactionOptions, Leader, Leadership, Lock, LockOptions } from '../locks/types.js';
 export type { ModifyOptions, TxnModifyOptions } from '../../engine/concurrency/modify.js';
 export type { ClientTls } from '../../base/env.js';

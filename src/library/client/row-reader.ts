@@ -12,17 +12,11 @@ import type { Result } from '../../cluster/rpc/messages/calls.js';
 import type { FoundValue, ReadSnapshot, ScanCall } from '../../cluster/rpc/messages/kv.js';
 import { migrationTimeOf } from '../../cluster/rpc/messages/restore-state.js';
 import { keyRangeOf } from '../../engine/key-range.js';
+import type { AsOf, ClusterReadOptions, ClusterScanOptions } from '../types/cluster-options.js';
 import { type ClusterCalls, resultOf } from './cluster-calls.js';
 import { ClusterScan } from './cluster-scan.js';
 import { ClusterSnapshot } from './cluster-snapshot.js';
-import {
-  type AsOf,
-  checkOptions,
-  type ClusterReadOptions,
-  type ClusterScanOptions,
-  type KeyBytes,
-  names,
-} from './options.js';
+import { checkOptions, type KeyBytes, names } from './options.js';
 import { CallContext } from './routing/call-context.js';
 import type { SnapshotUse } from './routing/pd-snapshots.js';
 import type { ReadValues } from './txn/transaction-snapshot.js';

@@ -5,7 +5,6 @@
 
 import { checkVersion, durabilityOf } from '../../base/arguments/checks.js';
 import { checkNames } from '../../base/arguments/option-names.js';
-import type { DeleteRangeOptions } from '../../base/arguments/types.js';
 import type { Db as EngineDb } from '../../engine/db.js';
 import { KIND_RANGE_DELETE, NO_EXPIRY } from '../../engine/entry.js';
 import { boundsOf, type RangeOptions, rangeToClear } from '../../engine/key-range.js';
@@ -13,12 +12,7 @@ import { userKeyOf } from '../../engine/key.js';
 import { checkOperations } from '../../engine/requests.js';
 import type { RootDeletion } from '../handles/root/root-keys.js';
 import { deletesOf } from '../handles/root/root-writes.js';
-
-/**
- * The options of `clear`.
- * @interface
- */
-export type ClearOptions = Omit<DeleteRangeOptions, 'columnFamily'>;
+import type { ClearOptions } from '../types/rows.js';
 
 const NAMES: ReadonlySet<string> = new Set(['durability', 'version']);
 

@@ -13,12 +13,7 @@ import { AT_END, AT_KEY } from '../../engine/read/key-walk.js';
 import type { Scan } from '../../engine/read/scan.js';
 import type { ScanOptions } from '../../engine/requests.js';
 import { partsOf, type RootKeys } from '../handles/root/root-keys.js';
-
-/** The options of `count`. */
-export interface CountOptions {
-  /** Aborts the count. The promise then rejects soon with the signal's reason. */
-  readonly signal?: AbortSignal;
-}
+import type { CountOptions } from '../types/rows.js';
 
 const OPTION_NAMES: ReadonlySet<string> = new Set(['signal']);
 /** The count yields after TURN_KEYS keys. One step skips at most GONE_KEYS deleted or expired keys. */

@@ -3,10 +3,10 @@
 import type { Env } from '../../base/env.js';
 import type { OpenOptions } from '../../engine/options.js';
 import { BYTE_ROWS } from '../encoding/call-options.js';
+import type { Db } from '../types/embedded.js';
 import type { BackendDb } from './backend-db.js';
 import { OpenDb } from './db.js';
 import { openBackend } from './open-backend.js';
-import type { Db } from './open.js';
 
 export const byteDbOf = (engine: BackendDb): Db => new OpenDb(engine, BYTE_ROWS) as unknown as Db;
 

@@ -1,35 +1,15 @@
-/** Opens a database and defines the public `Db` type. Keys and values are bytes unless the caller chooses encodings. */
+/** Opens a database. Keys and values are bytes unless the caller chooses encodings. */
 
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
-import type { BuiltTable } from '../../engine/external/built-table.js';
-import type { ExportTablesOptions } from '../../engine/external/export-tables.js';
 import { type OpenOptions, resolveOptions } from '../../engine/options.js';
 import { isEncoded, plainOptions, ROOT_ROWS } from '../encoding/call-options.js';
 import type { EncodingOptions } from '../encoding/row-format.js';
 import type { As, Asked, CallEncodings, TypedEncodings } from '../encoding/types.js';
-import type { DbView } from './db-view.js';
+import type { Db } from '../types/embedded.js';
 import { OpenDb } from './db.js';
 import { openBackend } from './open-backend.js';
-import type { RowCalls } from './row-calls.js';
 import { joinShared, openHandle } from './shared-db.js';
-import type { KeyRange } from './types.js';
-
-/**
- * An open database with keys of type `K` and values of type `V`. Both default to bytes.
- *
- * Reads are synchronous, and writes return a promise. A write resolves when it is synced, and so survives a power loss.
- * With `durability: 'os'`, it resolves sooner and survives only a crash of the process. See
- * docs/reference/guarantees.md.
- */
-export interface Db<K = Uint8Array, V = Uint8Array>
-  extends RowCalls<K, V>, Omit<OpenDb, keyof DbView | 'exportTables'>, Pick<OpenDb, 'format'> {
-  /**
-   * Writes a consistent snapshot of a range to SST files, for `ingest`. See docs/guides/external-tables.md.
-   * @throws NOKV_INVALID, NOKV_CORRUPTION or NOKV_IO. A failed export leaves no files behind.
-   */
-  exportTables(range: KeyRange<K>, directory: string, options?: ExportTablesOptions): Promise<BuiltTable[]>;
-}
 
 export type EncodedOpenOptions<KE, VE> = OpenOptions & CallEncodings<KE, VE>;
 

@@ -7,7 +7,7 @@ import type { DbIterator } from '../../engine/read/db-iterator.js';
 import type { RowBytes, RowMaker, ValueCopier } from '../../engine/read/row.js';
 import type { Scan, ScanIterator } from '../../engine/read/scan.js';
 import type { RowFormat } from '../encoding/row-format.js';
-import type { Row } from './types.js';
+import type { Row } from '../types/rows.js';
 
 type AnyRow = Row<unknown, unknown>;
 

@@ -44,7 +44,10 @@ export type WithKeys<O, K> = O extends unknown ? Omit<O, keyof Range> & Range<K>
 /** The options `O` with an `ifValue` of type `V`. The condition has the same purpose as in `WithKeys`. */
 export type WithValue<O, V> = O extends unknown
   ? Omit<O, 'ifValue'> & {
-      /** Writes only if the key has this value. An explicit `undefined` requires an absent key. */
+      /**
+       * Writes only if the key has this value. An explicit `undefined` requires an absent key, so the result of `get`
+       * can be passed as it is.
+       */
       readonly ifValue?: Given<V> | undefined;
     }
   : never;

@@ -2,9 +2,9 @@
 
 import type { Key } from '../../base/arguments/types.js';
 import { prefixEnd } from '../../base/key-range.js';
-import type { Db } from '../embedded/open.js';
 import { WriteGate } from '../level/write-gate.js';
 import type { Awaitable, DatabaseOperation, DatabaseRows, DatabaseScan } from '../types/database.js';
+import type { Db } from '../types/embedded.js';
 import type { Places } from './namespace.js';
 
 export interface KeyStore {

@@ -11,10 +11,10 @@ import { isUtf8Text } from '../../base/text/utf8.js';
 import type { OpenOptions } from '../../engine/options.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import type { ConnectOptions } from '../client/reach-cluster.js';
-import type { Db } from '../embedded/open.js';
 import { isClusterRows, reachPlace, refuseUnusableKey } from '../level/cluster-place.js';
 import { openForAdapter, refuseLevelDb } from '../level/location.js';
 import type { Awaitable, DatabaseOperation, DatabaseRow, DatabaseRows, DatabaseScan } from '../types/database.js';
+import type { Db } from '../types/embedded.js';
 import { clusterStore, embeddedStore, type KeyStore } from './key-store.js';
 import { givenKey, Namespace, type Places, prefixOf, rangesOf } from './namespace.js';
 

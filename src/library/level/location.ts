@@ -23,7 +23,8 @@ import { hasDatabase } from '../../engine/files/mode-file.js';
 import { settledPath } from '../../engine/files/settled-path.js';
 import type { OpenOptions } from '../../engine/options.js';
 import { createNodeEnv } from '../../env/node-env.js';
-import { type Db, openDb, openShared } from '../embedded/open.js';
+import { openDb, openShared } from '../embedded/open.js';
+import type { Db } from '../types/embedded.js';
 import { LevelError } from './errors.js';
 import { type LevelOpenOptions, openOptionsOf } from './options.js';
 

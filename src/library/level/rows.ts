@@ -9,8 +9,8 @@ import { KIB, MIB } from '../../base/limits.js';
 import type { Snapshot } from '../../engine/read-state/snapshot.js';
 import type { Row } from '../../engine/read/row.js';
 import type { Scan } from '../../engine/read/scan.js';
-import type { Db } from '../embedded/open.js';
 import type { Awaitable, DatabaseRow } from '../types/database.js';
+import type { Db } from '../types/embedded.js';
 import { LevelError, levelError, rethrow } from './errors.js';
 import type { Data } from './format.js';
 

@@ -1,11 +1,10 @@
 /**
- * The row methods that the embedded database (row-calls.ts), the cluster client (client/typed/encoded-calls.ts) and
- * their common interface (database.ts) share. Editors show the comments in this file for all three. Each of the three
- * declares `scan`, `watch` and `batch` itself, because their types differ in more than the options.
+ * The reads and writes of rows, declared once for the embedded database, the cluster client and their common interface.
+ * calls.ts combines them with the other calls. The tag `@cluster` says how a cluster differs. This file has only types.
  *
  * Every method has two overloads. The first is for a call that passes its own encodings, and takes its types from them.
  * The second uses the types `K` and `V` of the database or collection. `O` is a table of the options of the second
- * overloads. `E` is the same table for the first overloads, and differs from `O` only for a cluster.
+ * overloads (shapes.ts). `E` is the same table for the first overloads, and differs from `O` only for a cluster.
  */
 
 import type { AtomicOptions, RowEntry, TxnAtomicOptions } from '../../base/arguments/types.js';
@@ -17,17 +16,20 @@ import type { Filter, Filtered, FindOptions, FoundPage } from '../queries/types.
 /** A result that the embedded database returns directly, and a cluster as a promise. Always `await` it. */
 export type Awaitable<T> = T | Promise<T>;
 
-/** Whether a read returns its result directly, as a promise, or in either way. */
-type Timing = 'sync' | 'async' | 'either';
-type Returned<R, T extends Timing> = { sync: R; async: Promise<R>; either: Awaitable<R> }[T];
+/**
+ * Whether a read returns its result directly, as a promise, or in either way. The three values stand for the embedded
+ * database, a cluster, and their common interface.
+ */
+export type Timing = 'sync' | 'async' | 'either';
+export type Returned<R, T extends Timing> = { sync: R; async: Promise<R>; either: Awaitable<R> }[T];
 
 /**
  * The tables of options. `read` stands for all reads except `get`, and `range` is the first argument of `clear` and
  * `estimate`.
  */
 type ReadTable = Record<'get' | 'read', unknown>;
-type WriteTable = Record<'put' | 'del' | 'deleteRange' | 'range', unknown>;
-type RowTable = WriteTable & Record<'clearOptions' | 'countRange' | 'countOptions', unknown>;
+type WriteTable = Record<'put' | 'del' | 'deleteRange' | 'range' | 'clearOptions', unknown>;
+type RowTable = WriteTable & Record<'countRange' | 'countOptions', unknown>;
 
 /** The reads of single keys, in databases, collections and transactions. */
 export interface KeyReads<K, V, T extends Timing, O extends ReadTable, E extends ReadTable = O> {
@@ -45,6 +47,8 @@ export interface KeyReads<K, V, T extends Timing, O extends ReadTable, E extends
    * @throws NOKV_ENCODING if the stored value does not match the encoding of the read.
    * @throws NOKV_CORRUPTION or NOKV_IO if the file that holds the row cannot be read.
    * @throws NOKV_CLOSED if the database or the snapshot is closed.
+   * @cluster At most one of `snapshot`, `asOf` and `staleMs` may be set, and `reuse` has no effect. The read fails with
+   * NOKV_CHANGED or NOKV_HISTORY_GONE if the cluster can no longer serve the past state that it names.
    */
   get<KE extends Asked = undefined, VE extends Asked = undefined>(
     key: Given<As<K, KE>>,
@@ -135,6 +139,7 @@ export interface Finds<K, V, R> {
    * ```
    * @throws NOKV_INVALID if the filter returns a promise, or if `keysOnly` is set beside a filter.
    * @throws the errors of `page`, the reason of `options.signal`, and whatever the filter throws
+   * @cluster The filter runs in this process, so every examined row crosses the network.
    */
   find<KE extends Asked = undefined, VE extends Asked = undefined>(
     options: R & Range<As<K, KE>> & FindOptions<As<K, KE>, As<V, VE>> & SomeEncodings<KE, VE>,
@@ -168,6 +173,7 @@ interface AtomicCalls<K, O, R> {
    * @throws NOKV_ENCODING if the key holds no number.
    * @throws NOKV_INVALID if the result would exceed ±(2^53 - 1), or if the value encoding cannot store a counter.
    * @throws the errors of `put`
+   * @cluster The leader of the region applies the operation exactly once.
    */
   add: AtomicCall<K, O, R>;
   /**
@@ -216,7 +222,10 @@ export interface RowMethods<K, V, Estimate, O extends RowTable, E extends RowTab
    * @throws NOKV_IO if the disk has failed to write or sync.
    * @throws NOKV_READ_ONLY if the database was opened read-only, or became so after a failed sync.
    * @throws NOKV_CLOSED if the database is closed.
-   * @throws NOKV_TIMEOUT, only on a cluster, if the write was not acknowledged within the `timeoutMs` of `connect`.
+   * @cluster The promise resolves when a majority of the replicas has synced the write, whatever `durability` says. A
+   * write may have at most 16 MiB. After NOKV_TIMEOUT, check `error.outcome` before you write again. The write fails
+   * with NOKV_BUSY if the client or the region is overloaded, with NOKV_NO_SPACE if the disks of a majority of the
+   * region's stores are full, and with NOKV_REFUSED while a backup is being restored.
    */
   put<KE extends Asked = undefined, VE extends Asked = undefined>(
     key: Given<As<K, KE>>,
@@ -252,6 +261,9 @@ export interface RowMethods<K, V, Estimate, O extends RowTable, E extends RowTab
    * ```
    * @throws NOKV_INVALID unless `start` sorts before `end`.
    * @throws the errors of `put`
+   * @cluster The delete is atomic across regions too, so its size is limited. It fails with NOKV_INVALID if the range
+   * has more than 50,000 rows or 4 MiB of keys in one region, or four times as much in all. `clear` has no limit, but
+   * is atomic only for small ranges.
    */
   deleteRange<KE extends Asked = undefined>(
     start: Given<As<K, KE>>,
@@ -262,8 +274,7 @@ export interface RowMethods<K, V, Estimate, O extends RowTable, E extends RowTab
 
   /**
    * Deletes all keys of a range, or **all keys** if no range is given. Collections and locks keep their rows. An
-   * embedded database deletes the keys atomically, at a cost that does not depend on their number. A cluster
-   * deletes a large range in several steps.
+   * embedded database deletes the keys atomically, at a cost that does not depend on their number.
    * @example
    * ```ts
    * await db.put('cache:a', 1);
@@ -274,6 +285,9 @@ export interface RowMethods<K, V, Estimate, O extends RowTable, E extends RowTab
    * @throws NOKV_INVALID if a bound is misspelt or `undefined`, or if no key can lie within the bounds. Nothing was
    * deleted.
    * @throws the errors of `put`
+   * @cluster The delete is atomic up to 10,000 rows and 1 MiB of keys. A larger range is deleted in key order, in
+   * atomic steps of that size, and rows that other clients write meanwhile may survive. If the call fails after a part
+   * of the range has been deleted, `error.outcome` is `unknown`, so call `clear` again.
    */
   clear<KE extends Asked = undefined>(
     range: WithKeys<E['range'], As<K, KE>> & CallEncodings<KE, Asked>,
@@ -314,6 +328,7 @@ export interface RowMethods<K, V, Estimate, O extends RowTable, E extends RowTab
    * 10 %. An overwritten row may count once for each table that has it, and deleted rows do not count. `bytes` is the
    * uncompressed size. For rows that were each written once it is within a quarter, unless the range is a very small
    * part of a table, or an old release wrote the table without size samples.
+   * @cluster The call sends one request per region, and can count old versions.
    */
   estimate<KE extends Asked = undefined>(range: WithKeys<E['range'], As<K, KE>> & CallEncodings<KE, Asked>): Estimate;
   estimate(range?: O['range']): Estimate;
@@ -349,11 +364,7 @@ export interface BufferedModify<K, V, T extends Exclude<Timing, 'sync'>> {
 }
 
 /** The writes of transactions. */
-export interface BufferedWrites<K, V, O extends WriteTable, E extends WriteTable = O> extends AtomicCalls<
-  K,
-  TxnAtomicOptions,
-  void
-> {
+export interface BufferedWrites<K, V, O extends WriteTable> extends AtomicCalls<K, TxnAtomicOptions, void> {
   /**
    * Buffers a write of a key until the commit. The key and the value are copied. A transaction takes no conditions such
    * as `ifAbsent`: read the key and compare instead. A call that throws leaves the transaction unchanged.
@@ -364,29 +375,33 @@ export interface BufferedWrites<K, V, O extends WriteTable, E extends WriteTable
   put<KE extends Asked = undefined, VE extends Asked = undefined>(
     key: Given<As<K, KE>>,
     value: Given<As<V, VE>>,
-    options: E['put'] & CallEncodings<KE, VE>,
+    options: O['put'] & CallEncodings<KE, VE>,
   ): void;
   put(key: Given<K>, value: Given<V>, options?: O['put']): void;
 
   /** Buffers a delete of a key until the commit. The key need not exist. @throws the errors of `put` */
-  del<KE extends Asked = undefined>(key: Given<As<K, KE>>, options: E['del'] & CallEncodings<KE, Asked>): void;
+  del<KE extends Asked = undefined>(key: Given<As<K, KE>>, options: O['del'] & CallEncodings<KE, Asked>): void;
   del(key: Given<K>, options?: O['del']): void;
 
   /**
    * Buffers a delete of the keys from `start` up to, but not including, `end`. It counts as a write of every key in the
    * range, existing or not, so the commit conflicts with every write into the range since the snapshot.
    * @throws the errors of `put`
+   * @cluster The commit has the limits of `Db.deleteRange`.
    */
   deleteRange<KE extends Asked = undefined>(
     start: Given<As<K, KE>>,
     end: Given<As<K, KE>>,
-    options: E['deleteRange'] & CallEncodings<KE, Asked>,
+    options: O['deleteRange'] & CallEncodings<KE, Asked>,
   ): void;
   deleteRange(start: Given<K>, end: Given<K>, options?: O['deleteRange']): void;
 
   /**
    * Like `deleteRange`, but takes the bounds of a scan. Without a range, deletes all keys. @throws the errors of `put`
    */
-  clear<KE extends Asked = undefined>(range: WithKeys<E['range'], As<K, KE>> & CallEncodings<KE, Asked>): void;
-  clear(range?: O['range']): void;
+  clear<KE extends Asked = undefined>(
+    range: WithKeys<O['range'], As<K, KE>> & CallEncodings<KE, Asked>,
+    options?: O['clearOptions'],
+  ): void;
+  clear(range?: O['range'], options?: O['clearOptions']): void;
 }

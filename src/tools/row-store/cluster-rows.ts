@@ -7,7 +7,7 @@ import { WRITE_BYTES_MAX } from '../../cluster/rpc/messages/kv.js';
 import type { StoredRow } from '../../engine/read/row.js';
 import type { ReadOptions, RowRange } from '../../engine/requests.js';
 import type { ClusterClient } from '../../library/client/cluster-client.js';
-import type { AsOf } from '../../library/client/options.js';
+import type { AsOf } from '../../library/types/cluster-options.js';
 import { type RegionStreams, withRetries } from './region-streams.js';
 import type { ImportNotes, RowSnapshot, RowStore, RowWrite } from './row-store.js';
 import { readsOf } from './transaction-reads.js';

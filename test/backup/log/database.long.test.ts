@@ -14,7 +14,8 @@ import { FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_REPLICATED_SYSTEM } from '../../../
 import type { OpenOptions } from '../../../src/engine/options.js';
 import { REDIS_EMPTY_KEY } from '../../../src/engine/read/empty-key.js';
 import { prometheusText } from '../../../src/env/metrics/prometheus.js';
-import { type Db, openDb } from '../../../src/library/embedded/open.js';
+import { openDb } from '../../../src/library/embedded/open.js';
+import type { Db } from '../../../src/library/types/embedded.js';
 import type { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
 import { SimClock } from '../../../src/tools/sim/env/sim-clock.js';
 import type { SimEnv } from '../../../src/tools/sim/env/sim-env.js';

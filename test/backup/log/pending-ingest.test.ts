@@ -20,7 +20,7 @@ import type { Watch } from '../../../src/base/rows/change.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { openBytes } from '../../../src/library/embedded/open-bytes.js';
-import type { Db } from '../../../src/library/embedded/open.js';
+import type { Db } from '../../../src/library/types/embedded.js';
 import { LOSE_UNSYNCED } from '../../../src/tools/sim/env/mem-crash.js';
 import type { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
 import type { PendingSync } from '../../../src/tools/sim/env/mem-operation.js';

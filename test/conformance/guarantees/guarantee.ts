@@ -5,13 +5,13 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import type { NokvError } from '../../../src/base/errors.js';
 import { PD_REGION } from '../../../src/cluster/rpc/pd-region.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
-import type { Db } from '../../../src/library/embedded/open.js';
 import type {
   Database,
   DatabaseCollection,
   DefinedCollection,
   DefinedTransaction,
 } from '../../../src/library/types/database.js';
+import type { Db } from '../../../src/library/types/embedded.js';
 import { intercept } from '../../library/client/support/intercept.js';
 import { IS_FULL } from '../../support/depth.js';
 import { expectNothingPlain } from '../../support/encryption.js';

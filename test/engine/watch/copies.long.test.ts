@@ -10,7 +10,7 @@ import { hasCode } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
 import type { Change, Watch } from '../../../src/base/rows/change.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
-import type { Db } from '../../../src/library/embedded/open.js';
+import type { Db } from '../../../src/library/types/embedded.js';
 import { repetitions } from '../../support/depth.js';
 import { text, TINY } from '../db-fixture.js';
 import { openWatched, reopened, type Watched } from './watch-fixture.js';

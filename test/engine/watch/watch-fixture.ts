@@ -2,7 +2,8 @@
 
 import type { Change, Watch } from '../../../src/base/rows/change.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
-import { type Db, openDb } from '../../../src/library/embedded/open.js';
+import { openDb } from '../../../src/library/embedded/open.js';
+import type { Db } from '../../../src/library/types/embedded.js';
 import type { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
 import type { SimEnv, SimEnvOptions } from '../../../src/tools/sim/env/sim-env.js';
 import { createDbEnv, text, TINY, WORKDIR } from '../db-fixture.js';

@@ -4,7 +4,8 @@ import { describe, expect, it } from 'vitest';
 import type { BatchInput } from '../../../src/base/arguments/types.js';
 import type { Db } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
-import { type Db as ApiDb, openDb as openApi } from '../../../src/library/embedded/open.js';
+import { openDb as openApi } from '../../../src/library/embedded/open.js';
+import type { Db as ApiDb } from '../../../src/library/types/embedded.js';
 import { LocalMachine } from '../../library/multi-process/local-machine.js';
 import { createDbEnv, type OpenedDb, openSim, reopen, rowsOf, text, WORKDIR } from '../db-fixture.js';
 

@@ -4,9 +4,10 @@
 
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { OpenOptions } from '../../../src/engine/options.js';
-import { attachReader, type Reader } from '../../../src/library/embedded/attach.js';
-import { type Db, openDb } from '../../../src/library/embedded/open.js';
-import type { Row } from '../../../src/library/embedded/types.js';
+import { attachReader } from '../../../src/library/embedded/attach.js';
+import { openDb } from '../../../src/library/embedded/open.js';
+import type { Db, Reader } from '../../../src/library/types/embedded.js';
+import type { Row } from '../../../src/library/types/rows.js';
 import { text } from '../../engine/db-fixture.js';
 import { ThreadHub, WRITER } from '../../engine/threads/thread-hub.js';
 import { newEnv } from './fixture.js';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
-import type { Collection } from '../../../src/library/embedded/row-calls.js';
+import type { Collection } from '../../../src/library/types/embedded.js';
 import { seeds } from '../../support/depth.js';
 import { openBytes, openTexts, prefixOf } from './fixture.js';
 

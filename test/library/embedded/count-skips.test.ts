@@ -5,7 +5,7 @@
 
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { FlatCursor } from '../../../src/engine/tree/flat-cursor.js';
-import type { Db } from '../../../src/library/embedded/open.js';
+import type { Db } from '../../../src/library/types/embedded.js';
 import { startEmbedded } from '../../conformance/forms.js';
 import { seeds } from '../../support/depth.js';
 

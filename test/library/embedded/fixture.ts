@@ -1,8 +1,9 @@
 /** A database as programs open it, on a simulated machine. */
 
-import { type Db, openDb } from '../../../src/library/embedded/open.js';
+import { openDb } from '../../../src/library/embedded/open.js';
 import type { Encoding } from '../../../src/library/encoding/encoding.js';
 import type { RowFormat } from '../../../src/library/encoding/row-format.js';
+import type { Db } from '../../../src/library/types/embedded.js';
 import type { SimEnv } from '../../../src/tools/sim/env/sim-env.js';
 import { createDbEnv } from '../../engine/db-fixture.js';
 

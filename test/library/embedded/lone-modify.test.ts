@@ -8,7 +8,7 @@ import { Oracle } from '../../../src/engine/txn/oracle.js';
 import { DiskRoom } from '../../../src/engine/write/disk-room.js';
 import { WriteQueue } from '../../../src/engine/write/write-queue.js';
 import { LoneTransaction } from '../../../src/library/embedded/lone-transaction.js';
-import type { Db } from '../../../src/library/embedded/open.js';
+import type { Db } from '../../../src/library/types/embedded.js';
 import { ENCODINGS, type FormOptions, startEmbedded } from '../../conformance/forms.js';
 import { seeds } from '../../support/depth.js';
 import { traceOf } from './modify-program.js';

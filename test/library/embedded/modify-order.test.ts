@@ -4,7 +4,7 @@
  */
 
 import { expect, it, vi } from 'vitest';
-import type { Db } from '../../../src/library/embedded/open.js';
+import type { Db } from '../../../src/library/types/embedded.js';
 import { ENCODINGS, startEmbedded } from '../../conformance/forms.js';
 
 const increment = (n: number): number => n + 1;

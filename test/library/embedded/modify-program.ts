@@ -4,8 +4,8 @@
  * the public API, so it runs on any release.
  */
 
-import type { Db } from '../../../src/library/embedded/open.js';
 import type { Database } from '../../../src/library/types/database.js';
+import type { Db } from '../../../src/library/types/embedded.js';
 
 interface Row {
   readonly n: number;

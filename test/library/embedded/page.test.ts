@@ -5,8 +5,9 @@
 
 import { expect, it } from 'vitest';
 import { endOf } from '../../../src/base/prefix-end.js';
-import { attachReader, type Reader } from '../../../src/library/embedded/attach.js';
-import { type Db, openDb } from '../../../src/library/embedded/open.js';
+import { attachReader } from '../../../src/library/embedded/attach.js';
+import { openDb } from '../../../src/library/embedded/open.js';
+import type { Db, Reader } from '../../../src/library/types/embedded.js';
 import { ThreadHub, WRITER } from '../../engine/threads/thread-hub.js';
 import { hexOf, markedHashes } from '../../support/marked-hashes.js';
 import { newEnv } from './fixture.js';

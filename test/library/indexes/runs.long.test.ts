@@ -8,12 +8,12 @@ import type { NokvError } from '../../../src/base/errors.js';
 import { VERSIONS } from '../../../src/base/features.js';
 import { MIB } from '../../../src/base/limits.js';
 import { openBytes } from '../../../src/library/embedded/open-bytes.js';
-import type { Db } from '../../../src/library/embedded/open.js';
 import { CollectionWriteQueue } from '../../../src/library/indexes/cluster/collection-write-queue.js';
 import type { DefinedRows } from '../../../src/library/indexes/defined-rows.js';
 import { markCollection } from '../../../src/library/indexes/tools/tools.js';
 import { WRITE_NAMES, writeOf } from '../../../src/library/indexes/write/writes.js';
 import type { Database } from '../../../src/library/types/database.js';
+import type { Db } from '../../../src/library/types/embedded.js';
 import { LocalMachine } from '../multi-process/local-machine.js';
 import { killOwner } from '../multi-process/owner-death.js';
 import {

@@ -6,9 +6,9 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 import { MIB } from '../../../src/base/limits.js';
 import { Prng } from '../../../src/base/prng.js';
-import type { Db } from '../../../src/library/embedded/open.js';
 import { markCollection } from '../../../src/library/indexes/tools/tools.js';
 import type { Database } from '../../../src/library/types/database.js';
+import type { Db } from '../../../src/library/types/embedded.js';
 import { pick } from '../../../src/tools/sim/pick.js';
 import { startEmbedded } from '../../conformance/forms.js';
 import { IS_FULL, seeds } from '../../support/depth.js';

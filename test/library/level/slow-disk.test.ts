@@ -1,8 +1,8 @@
 /** The Level and keyv adapters on a slow disk. */
 
 import { describe, expect, it } from 'vitest';
-import type { Db } from '../../../src/library/embedded/open.js';
 import { KeyvNokv } from '../../../src/library/keyv/index.js';
+import type { Db } from '../../../src/library/types/embedded.js';
 import { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
 import { HeldReads, nextTurn, slowDown } from '../../engine/async/held-reads.js';
 import { SimLevel } from './sim-level.js';

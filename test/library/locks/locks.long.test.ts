@@ -7,9 +7,10 @@ import { getEventListeners } from 'node:events';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { NokvError, TimeoutError } from '../../../src/base/errors.js';
 import { Nodes } from '../../../src/library/client/routing/nodes.js';
-import { type Db, openDb } from '../../../src/library/embedded/open.js';
+import { openDb } from '../../../src/library/embedded/open.js';
 import { LockRows } from '../../../src/library/locks/lock-rows.js';
 import type { Leader, Lock } from '../../../src/library/locks/types.js';
+import type { Db } from '../../../src/library/types/embedded.js';
 import { startCluster } from '../../support/simulated-cluster.js';
 import { ENGINE, SimulatedWorld } from '../../support/simulated-world.js';
 

@@ -2,7 +2,7 @@
 
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { KIB } from '../../../src/base/limits.js';
-import type { Db } from '../../../src/library/embedded/open.js';
+import type { Db } from '../../../src/library/types/embedded.js';
 import { RUN_MANUALLY } from '../../../src/tools/sim/env/sim-executor.js';
 import { LocalMachine } from './local-machine.js';
 

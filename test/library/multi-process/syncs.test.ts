@@ -3,8 +3,8 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { VERSIONS } from '../../../src/base/features.js';
 import { HEAD_NAME } from '../../../src/base/member-site.js';
-import type { Db } from '../../../src/library/embedded/open.js';
 import { Head } from '../../../src/library/multi-process/head.js';
+import type { Db } from '../../../src/library/types/embedded.js';
 import { LOSE_UNSYNCED } from '../../../src/tools/sim/env/mem-crash.js';
 import { text } from '../../engine/db-fixture.js';
 import { defineUsers, EMAIL } from '../indexes/fixture.js';

@@ -1,9 +1,9 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { leaseMsFor } from '../../../src/engine/concurrency/wait-lines.js';
-import type { Db } from '../../../src/library/embedded/open.js';
 import { Turn } from '../../../src/library/multi-process/owner/turns.js';
 import { SILENCE_MS_MAX } from '../../../src/library/multi-process/protocol.js';
 import type { DefinedCollection } from '../../../src/library/types/database.js';
+import type { Db } from '../../../src/library/types/embedded.js';
 import { LocalMachine } from './local-machine.js';
 
 const ENCODINGS = { keyEncoding: 'utf8', valueEncoding: 'json' } as const;

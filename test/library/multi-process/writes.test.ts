@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import type { OpenOptions } from '../../../src/engine/options.js';
-import type { Db } from '../../../src/library/embedded/open.js';
 import { SILENCE_MS_MAX } from '../../../src/library/multi-process/protocol.js';
 import { PROOF_MS } from '../../../src/library/multi-process/receipts.js';
+import type { Db } from '../../../src/library/types/embedded.js';
 import { LOSE_UNSYNCED } from '../../../src/tools/sim/env/mem-crash.js';
 import { definePeople } from '../../../src/tools/sim/scenarios/members/defined-rounds.js';
 import { filesBelow, rowsOf, text, TINY } from '../../engine/db-fixture.js';

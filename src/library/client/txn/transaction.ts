@@ -51,8 +51,15 @@ import type { Ticket } from '../../../engine/concurrency/wait-lines.js';
 import { keyRangeOf, rangeToClear } from '../../../engine/key-range.js';
 import { conflictOn } from '../../../engine/shown-key.js';
 import type { ReadRow, RowAccess } from '../../indexes/host.js';
+import type {
+  ClusterBeginOptions,
+  ClusterRange,
+  ClusterReadOptions,
+  ClusterScanOptions,
+  TransactionPutOptions,
+} from '../../types/cluster-options.js';
 import { ClusterScan, ownValue, type ScanPlan } from '../cluster-scan.js';
-import { checkOptions, type ClusterRange, type ClusterReadOptions, type ClusterScanOptions } from '../options.js';
+import { checkOptions } from '../options.js';
 import { deletedRange } from '../range-deletes.js';
 import { atomicPutOf, entryOf, GET_ENTRY } from '../updates.js';
 import { withRanges } from '../write/range-write.js';
@@ -62,42 +69,6 @@ import { ReadSet } from './read-set.js';
 import { TransactionScan } from './transaction-scan.js';
 import { type ReadValues, type SnapshotHost, TransactionSnapshot } from './transaction-snapshot.js';
 import { type ClusterSavepoint, rowName, WriteBuffer } from './write-buffer.js';
-
-/**
- * The isolation level of a transaction.
- *
- * - `snapshot`: the commit conflicts if another writer has changed a key that the transaction writes.
- * - `serializable`: the commit also conflicts if another writer has changed a key or a range that the transaction has
- *   read.
- */
-export type ClusterIsolation = 'snapshot' | 'serializable';
-
-/** The options of a transaction. */
-export interface ClusterBeginOptions {
-  /** If true, the transaction rejects writes and has no commit conflicts. Default: false. */
-  readonly readOnly?: boolean;
-  /**
-   * The isolation level. Default: the cluster's setting, which is `serializable` in new clusters (see
-   * docs/operations/cluster.md).
-   */
-  readonly isolation?: ClusterIsolation;
-  /**
-   * The transaction expires if it stays open for longer than this many milliseconds. Default: 0, which means no limit.
-   */
-  readonly timeoutMs?: number;
-  /** If false, the commit ignores concurrent writes, so the last writer wins. Default: true. */
-  readonly detectConflicts?: boolean;
-}
-
-/** The options of `ClusterTransaction.put`. */
-export interface TransactionPutOptions extends ClusterReadOptions {
-  /** The time to live in milliseconds, counted from the commit. It overrides `expiresAt`. */
-  readonly ttlMs?: number;
-  /** The expiry time in milliseconds since 1970. */
-  readonly expiresAt?: number;
-  /** If true, an existing key keeps its expiry. `ttlMs` or `expiresAt` then applies only if the key is absent. */
-  readonly keepExpiry?: boolean;
-}
 
 export type { ReadValues };
 

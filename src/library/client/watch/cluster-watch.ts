@@ -7,23 +7,16 @@
 import { checkCallbacks } from '../../../base/arguments/early-checks.js';
 import { familyOf } from '../../../base/arguments/families.js';
 import { checkNames } from '../../../base/arguments/option-names.js';
-import type { Key } from '../../../base/arguments/types.js';
 import { detach } from '../../../base/bytes/bytes.js';
-import type { Change, Watch, WatchOptions } from '../../../base/rows/change.js';
+import type { Change, Watch } from '../../../base/rows/change.js';
 import type { ChangedRow, ChangePosition } from '../../../cluster/rpc/messages/changes.js';
 import { keyRangeOf } from '../../../engine/key-range.js';
-import type { FamilyName } from '../../../engine/options.js';
+import type { ClusterWatchOptions } from '../../types/cluster-options.js';
 import { ownValue } from '../cluster-scan.js';
 import type { PendingCall } from '../routing/pending-call.js';
 import { positionOf, tokenOf } from './change-token.js';
 import { type ChangeBatch, RangeFeed } from './range-feed.js';
 import type { WatchCalls } from './watch-calls.js';
-
-/**
- * The range and the options of `ClusterClient.watch`.
- * @interface
- */
-export type ClusterWatchOptions = WatchOptions<Key, FamilyName>;
 
 const NAMES = new Set(['prefix', 'gte', 'gt', 'lte', 'lt', 'columnFamily', 'after', 'signal']);
 

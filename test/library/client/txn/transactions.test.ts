@@ -3,7 +3,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { ConflictError } from '../../../../src/base/errors.js';
 import { RegionReader } from '../../../../src/cluster/raftstore/mvcc/region-reader.js';
-import type { ClusterIsolation } from '../../../../src/library/client/txn/transaction.js';
+import type { ClusterIsolation } from '../../../../src/library/types/cluster-options.js';
 import { judge } from '../../../../src/tools/sim/check/transactions.js';
 import { repetitions, seeds } from '../../../support/depth.js';
 import { FakeCluster } from '../support/fake-cluster.js';

@@ -5,7 +5,7 @@
 
 import { expect, it } from 'vitest';
 import { Prng } from '../../../../src/base/prng.js';
-import type { ClusterWatch } from '../../../../src/library/client/watch/cluster-watch.js';
+import type { ClusterWatch } from '../../../../src/library/client/index.js';
 import { SeedHooks } from '../../../../src/tools/sim/hooks.js';
 import { SimulatedCluster, timesOf } from '../../../support/simulated-cluster.js';
 import { text } from '../../../support/utf8.js';

@@ -4,7 +4,7 @@
  */
 
 import { hasCode } from '../../../../base/errors.js';
-import type { Db } from '../../../../library/embedded/open.js';
+import type { Db } from '../../../../library/types/embedded.js';
 import { Violation } from '../../violation.js';
 import { call, numberOf, type User, type Workload } from './user.js';
 

@@ -5,8 +5,8 @@
  * writer are numbered from 1.
  */
 
-import type { Db } from '../../../../library/embedded/open.js';
 import type { DefinedCollection } from '../../../../library/types/database.js';
+import type { Db } from '../../../../library/types/embedded.js';
 import { Violation } from '../../violation.js';
 
 interface Person {

@@ -4,7 +4,7 @@
  * visible before those calls.
  */
 
-import type { Db } from '../../../../library/embedded/open.js';
+import type { Db } from '../../../../library/types/embedded.js';
 import {
   checkIndexes,
   checkResult,

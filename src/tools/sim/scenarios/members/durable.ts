@@ -3,7 +3,7 @@
  * jobs busy.
  */
 
-import type { Db } from '../../../../library/embedded/open.js';
+import type { Db } from '../../../../library/types/embedded.js';
 import { pick } from '../../pick.js';
 import { Violation } from '../../violation.js';
 import { isThreadKilled } from '../../world/shared-machine.js';

@@ -3,7 +3,7 @@
  * them.
  */
 
-import type { Db } from '../../../../library/embedded/open.js';
+import type { Db } from '../../../../library/types/embedded.js';
 import { History } from '../../check/history.js';
 import type { Value } from '../../check/register.js';
 import type { Counts } from '../../counts.js';

@@ -5,8 +5,7 @@
 
 import type { NokvError } from '../../../../base/errors.js';
 import type { Snapshot } from '../../../../engine/read-state/snapshot.js';
-import type { Db } from '../../../../library/embedded/open.js';
-import type { Transaction } from '../../../../library/embedded/row-calls.js';
+import type { Db, Transaction } from '../../../../library/types/embedded.js';
 import { type RecordedTransaction, TransactionHistory } from '../../check/transaction-history.js';
 import type { WrittenRow } from '../../nodes/workdir.js';
 import { pick, pickSome } from '../../pick.js';

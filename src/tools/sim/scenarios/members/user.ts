@@ -5,8 +5,8 @@
 import type { Clock } from '../../../../base/env.js';
 import { hasCode, NokvError, TransactionDoneError } from '../../../../base/errors.js';
 import type { Prng } from '../../../../base/prng.js';
-import type { Db } from '../../../../library/embedded/open.js';
 import { SILENCE_MS_MAX } from '../../../../library/multi-process/protocol.js';
+import type { Db } from '../../../../library/types/embedded.js';
 import type { Counts, Outcome } from '../../counts.js';
 import { stackOf, Violation } from '../../violation.js';
 

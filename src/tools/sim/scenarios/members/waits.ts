@@ -5,7 +5,7 @@
 
 import type { OpenOptions } from '../../../../engine/options.js';
 import { openBytes } from '../../../../library/embedded/open-bytes.js';
-import type { Db } from '../../../../library/embedded/open.js';
+import type { Db } from '../../../../library/types/embedded.js';
 import type { SimRun } from '../../run.js';
 import { violationOf } from '../../violation.js';
 import { checkWaits, type WaitingProgram } from '../../workloads/waiting.js';

@@ -12,7 +12,7 @@ import { openFor } from '../../../../../engine/recovery/recovery.js';
 import { BackendDb } from '../../../../../library/embedded/backend-db.js';
 import { openMember } from '../../../../../library/embedded/member-db.js';
 import { byteDbOf } from '../../../../../library/embedded/open-bytes.js';
-import type { Db } from '../../../../../library/embedded/open.js';
+import type { Db } from '../../../../../library/types/embedded.js';
 import { LOSE_UNSYNCED } from '../../../env/mem-crash.js';
 import { ENGINE, WORKDIR } from '../../../nodes/workdir.js';
 import { pick, sample } from '../../../pick.js';

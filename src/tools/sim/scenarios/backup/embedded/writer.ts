@@ -5,7 +5,7 @@
 import type { Env } from '../../../../../base/env.js';
 import type { Prng } from '../../../../../base/prng.js';
 import { TableWriter } from '../../../../../engine/external/table-writer.js';
-import type { Db } from '../../../../../library/embedded/open.js';
+import type { Db } from '../../../../../library/types/embedded.js';
 import type { Outcome } from '../../../counts.js';
 import { WORKDIR } from '../../../nodes/workdir.js';
 import { pick } from '../../../pick.js';

@@ -1,26 +1,24 @@
-/** The public row types, generic in the key type `K` and the value type `V`. Both default to bytes. */
+/**
+ * The rows, scans and options of the embedded database, generic in the key type `K` and the value type `V`. Both
+ * default to bytes. This file has only types.
+ */
 
 import type {
   DeleteOptions as ByteDeleteOptions,
   DeleteRangeOptions,
   PutOptions as BytePutOptions,
 } from '../../base/arguments/types.js';
-import type { DbIterator as ByteIterator } from '../../engine/read/db-iterator.js';
-import type { Scan as ByteScan, ScanIterator } from '../../engine/read/scan.js';
-import type {
-  /**
-   * The range and the options of `scan`.
-   * @interface
-   */
-  ScanOptions as ByteScanOptions,
-} from '../../engine/requests.js';
-import type { TxnPutOptions } from '../../engine/txn/transaction.js';
+import type { ScanIterator } from '../../engine/read/scan.js';
+import type { ScanOptions as ByteScanOptions } from '../../engine/requests.js';
 import type { KeyVersion as ByteVersion } from '../../engine/txn/versions.js';
 import type { Given } from '../encoding/encoding.js';
-import type { Place, Range } from '../encoding/types.js';
+import type { Range } from '../encoding/types.js';
 import type { Paged } from '../queries/page-types.js';
 
-/** A row of a scan. */
+/**
+ * A row of a scan.
+ * @cluster The `Row` of `nokv/client` is a `TypedRow` of bytes.
+ */
 export interface Row<K = Uint8Array, V = Uint8Array> {
   /** The key of the row. */
   readonly key: K;
@@ -74,11 +72,23 @@ export type DeleteOptions<V = Uint8Array> = Plain<ByteDeleteOptions> & {
 };
 
 /**
+ * The options of `clear`.
+ * @interface
+ */
+export type ClearOptions = Omit<DeleteRangeOptions, 'columnFamily'>;
+
+/** The options of `count`. */
+export interface CountOptions {
+  /** Aborts the count. The promise then rejects soon with the signal's reason. */
+  readonly signal?: AbortSignal;
+}
+
+/**
  * The rows of a range, read from one snapshot. Iterate with `for...of` or `for await`, or call `next` or `take` and
  * then `close`.
+ * @cluster Only `for await` iterates, and each row also has the `expiresAt` of a `TypedRow`.
  */
-export interface Scan<K = Uint8Array, V = Uint8Array>
-  extends Iterable<Row<K, V>>, AsyncIterable<Row<K, V>>, Pick<ByteScan, 'close'> {
+export interface Scan<K = Uint8Array, V = Uint8Array> extends Iterable<Row<K, V>>, AsyncIterable<Row<K, V>> {
   /** Returns the next row. At the end, closes the scan and returns undefined. */
   next(): Row<K, V> | undefined;
   /** Returns the next `count` rows, or fewer if the scan ends. The caller owns them, even with `reuse`. */
@@ -88,6 +98,8 @@ export interface Scan<K = Uint8Array, V = Uint8Array>
    * back, but a scan that has ended stays closed.
    */
   seek(key: Given<K>): void;
+  /** Ends the scan, and releases the memtables and tables that it pins. It may be called repeatedly. */
+  close(): void;
   /** Makes the scan usable in `for...of`. Leaving the loop closes the scan. */
   [Symbol.iterator](): ScanIterator<Row<K, V>>;
   /** Calls `close` at the end of a `using` block. */
@@ -98,18 +110,33 @@ export interface Scan<K = Uint8Array, V = Uint8Array>
  * A cursor that moves in both directions. `Db.iterator` returns it. Each move returns whether the cursor is now on a
  * row, and the properties of the row require that it is.
  */
-export interface DbIterator<K = Uint8Array, V = Uint8Array> extends Omit<
-  ByteIterator,
-  'key' | 'value' | 'seek' | 'seekForPrev'
-> {
+export interface DbIterator<K = Uint8Array, V = Uint8Array> {
+  /** True if the iterator is positioned on a row. */
+  readonly valid: boolean;
   /** The key of the current row. */
   readonly key: K;
   /** The value of the current row. */
   readonly value: V;
+  /** The length of the current value, found without reading the value. Requires `valid`. */
+  readonly valueBytes: number;
+  /** The expiry time of the current row in wall-clock milliseconds, or 0 if it never expires. Requires `valid`. */
+  readonly expiresAt: number;
+  /** Moves to the first row and returns `valid`. */
+  first(): boolean;
+  /** Moves to the last row and returns `valid`. */
+  last(): boolean;
   /** Moves to the first row whose key is at or after `key`. */
   seek(key: Given<K>): boolean;
   /** Moves to the last row whose key is at or before `key`. */
   seekForPrev(key: Given<K>): boolean;
+  /** Moves to the next row. Returns false at the end, or if the iterator was invalid. */
+  next(): boolean;
+  /** Moves to the previous row. Returns false at the start, or if the iterator was invalid. */
+  prev(): boolean;
+  /** Releases the memtables and tables that the iterator pins. Idempotent. */
+  close(): void;
+  /** Calls `close` at the end of a `using` block. */
+  [Symbol.dispose](): void;
 }
 
 /**
@@ -120,5 +147,3 @@ export type KeyVersion<V = Uint8Array> = Omit<ByteVersion, 'value'> & {
   /** The value, or undefined for a delete. */
   readonly value: V | undefined;
 };
-
-export type { DeleteRangeOptions, Place, TxnPutOptions };

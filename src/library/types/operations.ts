@@ -1,10 +1,11 @@
-/** The types of batch operations. One batch may write to several collections. */
+/** The types of the batch operations of the embedded database. One batch may write to several collections. */
 
-import type { AtomicInput } from '../../base/arguments/types.js';
+import type { AtomicInput, DeleteRangeOptions } from '../../base/arguments/types.js';
 import type { Unchecked } from '../../base/unchecked.js';
 import type { Encoding, Given } from '../encoding/encoding.js';
-import type { TakesOperations } from '../types/view-types.js';
-import type { DeleteOptions, DeleteRangeOptions, Place, PutOptions } from './types.js';
+import type { Place } from '../encoding/types.js';
+import type { DeleteOptions, PutOptions } from './rows.js';
+import type { TakesOperations } from './view-types.js';
 
 type Put<K, V> = { readonly type: 'put'; readonly key: K; readonly value: V } & Omit<PutOptions<V>, 'durability'>;
 type Delete<K, V> = { readonly type: 'del'; readonly key: K } & Omit<DeleteOptions<V>, 'durability'>;
@@ -16,12 +17,15 @@ type Operation<K, V> = Put<Given<K>, Given<V>> | Delete<Given<K>, V> | DeleteRan
 type AnyOperation = Operation<unknown, unknown>;
 type UncheckedOperation = Operation<Unchecked, Unchecked>;
 
-/** An operation on the database or collection whose `batch` is called. */
-export type OwnOperation<K, V> = Operation<K, V> & {
+/** Names no collection and no encoding. */
+interface Own {
   readonly in?: undefined;
   readonly keyEncoding?: undefined;
   readonly valueEncoding?: undefined;
-};
+}
+
+/** An operation on the database or collection whose `batch` is called. */
+export type OwnOperation<K, V> = Operation<K, V> & Own;
 
 /** An operation with its own encodings. The compiler does not check the types of its key and value. */
 type EncodedOperation = UncheckedOperation & { readonly in?: Place<unknown, unknown> } & (
