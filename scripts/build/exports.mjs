@@ -14,11 +14,9 @@ const pathsOf = (target) => (typeof target === 'string' ? [target] : Object.valu
 /**
  * @param {string} root
  * @param {{ exports: Target, imports?: Target }} pjson
- * @throws Error if a path in `exports` or `imports`, or the folder of a pattern, does not exist, under any condition
+ * @throws Error if a path in `exports` or `imports` does not exist, under any condition
  */
 export function checkExports(root, pjson) {
-  const missing = [pjson.exports, pjson.imports ?? {}]
-    .flatMap(pathsOf)
-    .filter((path) => !existsSync(join(root, path.replace(/\*.*/, ''))));
+  const missing = [pjson.exports, pjson.imports ?? {}].flatMap(pathsOf).filter((path) => !existsSync(join(root, path)));
   if (missing.length > 0) throw new Error(`The build lacks files that package.json exports: ${missing.join(', ')}`);
 }

@@ -1,20 +1,17 @@
 /**
- * Copies the type declarations of bundled packages, which a user's compiler would not find otherwise. They go to
- * dist/types/packages/NAME, and every import of them, in our declarations or theirs, is redirected there.
+ * Loads declaration files together with those of the bundled packages that they import. A user's compiler would not
+ * find the latter, so they become a part of ours (bundle-types.mjs).
  */
 
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { dirname, join, relative } from 'node:path';
-
-/** Matches at most one import per line, and none in comments. */
-const IMPORT = /^(?!\s*\*)(.*\bfrom )(['"])([^'".][^'"]*)\2/gm;
+import { readFileSync } from 'node:fs';
+import ts from 'typescript';
 
 /**
  * The declarations must also compile without Node's types. With those types, they match what the packages themselves
  * declare: bytes are Buffers, and emitters have all of Node's methods.
  */
 const BUFFER = `
-type Buffer = typeof globalThis extends { Buffer: { alloc(size: number): infer B } } ? B : Uint8Array;
+type NodeBuffer = typeof globalThis extends { Buffer: { alloc(size: number): infer B } } ? B : Uint8Array;
 `;
 const EVENTS = `
 type Listener = (...args: any[]) => void;
@@ -37,30 +34,31 @@ export declare class EventEmitter {
 }
 `;
 
-/** Rewrites the imports of a declaration that goes to `file` below `types`, and copies the packages that it imports. */
-export function withPackages(root, types, file, text) {
-  return text.replace(IMPORT, (all, before, quote, name) => {
-    if (name.startsWith('node:')) return all;
-    const target = join(types, 'packages', name);
-    if (!existsSync(target)) copyDeclarations(root, types, name, target);
-    const path = relative(dirname(file), join(target, 'index.js')).replaceAll('\\', '/');
-    return `${before}${quote}${path.startsWith('.') ? path : `./${path}`}${quote}`;
-  });
-}
+/** The package `events` has no declarations of its own, so the program reads EVENTS from this path. */
+const EVENTS_FILE = '/node_modules/events/index.d.ts';
 
-function copyDeclarations(root, types, name, target) {
-  mkdirSync(target, { recursive: true });
-  if (name === 'events') {
-    writeFileSync(join(target, 'index.d.ts'), EVENTS);
-    return;
-  }
-  const source = join(root, 'node_modules', name);
-  for (const path of readdirSync(source, { recursive: true })) {
-    if (!path.endsWith('.d.ts') || /(^|[\\/])(node_modules|test)[\\/]/.test(path)) continue;
-    const file = join(target, path);
-    mkdirSync(dirname(file), { recursive: true });
-    const text = readFileSync(join(source, path), 'utf8');
-    const hasBuffer = /\bBuffer\b/.test(text);
-    writeFileSync(file, withPackages(root, types, file, text) + (hasBuffer ? BUFFER : ''));
-  }
+const OPTIONS = {
+  noLib: true,
+  types: [],
+  module: ts.ModuleKind.ESNext,
+  moduleResolution: ts.ModuleResolutionKind.Bundler,
+};
+
+/** Returns a program of the files and their imports. It has no global types, and serves only to resolve names. */
+export function programWithPackages(files) {
+  const host = ts.createCompilerHost(OPTIONS, true);
+  host.readFile = (path) => {
+    if (path === EVENTS_FILE) return EVENTS;
+    const text = readFileSync(path, 'utf8');
+    return /node_modules.*\.d\.ts$/.test(path) && /\bBuffer\b/.test(text)
+      ? text.replaceAll(/(?<!\*.*)\bBuffer\b/g, 'NodeBuffer') + BUFFER
+      : text;
+  };
+  host.resolveModuleNameLiterals = (literals, importer) =>
+    literals.map(({ text }) =>
+      text === 'events'
+        ? { resolvedModule: { resolvedFileName: EVENTS_FILE, extension: ts.Extension.Dts } }
+        : ts.resolveModuleName(text, importer, OPTIONS, host),
+    );
+  return ts.createProgram(files, OPTIONS, host);
 }

@@ -1,64 +1,42 @@
 /**
- * Builds the type declarations that the library's entry points reach, for TypeScript 5.4 and later, with or without
- * skipLibCheck. Each exists once, as a CommonJS module, which both `import` and `require` can use.
+ * Builds the type declarations of the library's entry points, for TypeScript 5.4 and later, with or without
+ * skipLibCheck. Each entry point has one file, a CommonJS module, which both `import` and `require` can use.
  */
 
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname, join, relative } from 'node:path';
-import { withPackages } from './package-types.mjs';
-
-/** None of TypeScript's default libraries declares `Symbol.dispose`. */
-const HEAD = '/// <reference lib="esnext.disposable" />\n';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
 
 /** Checks the types of the sources, and writes dist/types. */
-export function buildTypes(root, entries) {
+export async function buildTypes(root, sources) {
   const all = join(root, 'dist', 'declarations');
   const compiler = join(root, 'node_modules', 'typescript7', 'bin', 'tsc');
   const flags = ['-p', root, '--emitDeclarationOnly', '--stripInternal', '--outDir', all];
   const { status } = spawnSync(process.execPath, [compiler, ...flags], { stdio: 'inherit' });
   if (status !== 0) process.exit(status ?? 1);
+  // These modules load the compiler's API, which the builds without types should not wait for.
+  const { bundleTypes } = await import('./bundle-types.mjs');
+  const { programWithPackages } = await import('./package-types.mjs');
+  const entries = Object.fromEntries(
+    sources.map((source) => [nameOf(source), join(all, source.replace(/^src\/(.*)\.ts$/, '$1.d.ts'))]),
+  );
   const types = join(root, 'dist', 'types');
-  const entryFiles = entries.map((source) => join(all, source.replace(/^src\/(.*)\.ts$/, '$1.d.ts')));
-  for (const [file, text] of reachable([...entryFiles])) {
-    const target = join(types, relative(all, file));
-    mkdirSync(dirname(target), { recursive: true });
-    const isEntry = entryFiles.includes(file);
-    const declared =
-      (isEntry ? HEAD : '') + withPackages(root, types, target, forOlderCompilers(isEntry ? text : nameable(text)));
-    writeFileSync(target, declared);
+  mkdirSync(types);
+  for (const [name, text] of Object.entries(bundleTypes(programWithPackages(Object.values(entries)), entries))) {
+    writeFileSync(join(types, `${name}.d.ts`), forOlderCompilers(text));
     // `import` treats a whole CommonJS module as its default export, so an entry with a default export also needs an ES
     // module declaration.
-    if (isEntry && text.includes('export default')) {
-      writeFileSync(target.replace(/\.d\.ts$/, '.d.mts'), declared);
-    }
+    const [, main] = /^export \{ (\w+) as default \};$/m.exec(text) ?? [];
+    if (main === undefined) continue;
+    const from = `from './${name}.js';\n`;
+    writeFileSync(join(types, `${name}.d.mts`), `export * ${from}export { ${main} as default } ${from}`);
   }
   writeFileSync(join(types, 'package.json'), '{ "type": "commonjs" }\n');
   rmSync(all, { recursive: true });
 }
 
-/** Returns the files and everything that they import, with their texts. */
-export function reachable(files) {
-  const found = new Map();
-  for (let file = files.pop(); file !== undefined; file = files.pop()) {
-    if (found.has(file)) continue;
-    const text = readFileSync(file, 'utf8');
-    found.set(file, text);
-    for (const [, path] of text.matchAll(/(?:\bfrom |\bimport\()['"](\.[^'"]+)\.js['"]/g)) {
-      files.push(join(dirname(file), `${path}.d.ts`));
-    }
-  }
-  return found;
-}
-
-/**
- * Exports the interfaces and classes that a module keeps to itself. A program with declaration output must name every
- * type that it infers from our signatures. If no entry point exports such a type, the compiler imports it through
- * `nokv/internal-types/*` (package.json).
- */
-export function nameable(text) {
-  return text.replace(/^(?=interface |declare (abstract )?class )/gm, 'export ');
-}
+/** Returns the name of an entry point's declarations: `index` for src/index.ts, and otherwise that of its folder. */
+const nameOf = (source) => (dirname(source) === 'src' ? 'index' : basename(dirname(source)));
 
 /**
  * Rewrites declarations so that every supported compiler accepts them. Before TypeScript 5.7, byte arrays had no type

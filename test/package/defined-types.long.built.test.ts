@@ -12,7 +12,7 @@ import { Project } from './project.js';
 
 const DIRECTIVE = '// @ts-expect-error ';
 const APPLICATION = readFileSync(join(ROOT, 'test/library/indexes/application-types.ts'), 'utf8').replace(
-  /\.\.\/\.\.\/src(.*)\/index\.js/g,
+  /(?:\.\.\/)+src(?:\/library)?(.*)\/index\.js/g,
   'nokv$1',
 );
 
@@ -26,6 +26,9 @@ const COMMON = [
 const HANDLES = {
   nokv: [...COMMON, 'Db<K, V>', 'Transaction<K, V>', 'Reader<K, V>', 'Stats', 'Env', 'TableWriter'],
   'nokv/client': [...COMMON, 'ClusterClient', 'ClusterTransaction', 'TypedClient<K, V>', 'TypedTransaction<K, V>'],
+  'nokv/config': ['Topology', 'ResolvedTopology'],
+  'nokv/keyv': ['KeyvNokv'],
+  'nokv/level': ['Level<K, V>', 'ClusterLevel<K, V>'],
 };
 
 /** Returns a module whose declarations must spell the signatures of all members of these types. */
@@ -64,8 +67,7 @@ it.each(['typescript7', ...(IS_FULL ? ['typescript54', 'typescript'] : [])])(
     const messages = stdout.trim().split(/\n(?=\S)/);
     const expected = APPLICATION.split('\n').flatMap((line) => line.split(DIRECTIVE).slice(1));
     expect(messages).toEqual(expected.map((text): unknown => expect.stringContaining(text)));
-    // The usual results have exported names, so an application's declarations do not depend on the layout of the
-    // package.
-    expect(readFileSync(join(project.path, 'out/application.d.mts'), 'utf8')).not.toContain('internal-types');
+    // The usual results have exported names, so an application's declarations do not depend on our helper types.
+    expect(readFileSync(join(project.path, 'out/application.d.mts'), 'utf8')).not.toContain('.Internal.');
   },
 );
