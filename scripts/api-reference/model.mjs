@@ -7,17 +7,19 @@
  *
  *   name, title   such as `put` and `Db.put`
  *   kind          call, property, object (a type with members) or alias
- *   comment       { text, throws, examples }, or undefined
+ *   comment       { text, throws, examples, cluster }, or undefined
+ *   modules       of an export: the names of the modules that export it
  *   code          the signature of a call, or the type of a property or alias
  *   members       the items of an object
  *   hasMembers    of an alias: true if it has members, which TypeDoc lists only with the tag @interface
+ *   returned      of a call: the type of its result
  *   options       of a call: [{ parameter, type, members }]
  *   encodedParameter  of a call: the name of the parameter that also takes encodings, if any
  *   where         the file and line of the declaration, for messages only
  */
 
 import { join, relative } from 'node:path';
-import { Application, Converter, ReflectionKind, TSConfigReader } from 'typedoc';
+import { Application, Converter, OptionDefaults, ReflectionKind, TSConfigReader } from 'typedoc';
 import ts from 'typescript';
 import { DESCRIBED_ELSEWHERE } from './pages.mjs';
 
@@ -38,20 +40,20 @@ const SIMPLER_TYPES = [
   [/ \| PrefixOf<\w+>|<Uint8Array, Uint8Array>/g, ''],
   [/\bAs<\w+, ([KV])E>/g, 'C$1'],
   [/\b[KV]E\b/g, 'Encoding'],
-  [/\bByte(Client|Transaction)\b/g, 'Cluster$1'],
   [/\bOperationThatFitsItsCollection\b/g, 'BatchInput'],
   [/\bAddresses\b/g, 'string | readonly string[]'],
 ];
 
-/** Returns `{ page, exports }` for each page. The first export is the module itself. */
+/** Returns `{ page, exports }` for each page. The first exports are the modules themselves. */
 export async function readApi(root, pages) {
-  const entryPoints = pages.map(({ source }) => join(root, source));
+  const entryPoints = pages.flatMap(({ modules }) => Object.values(modules)).map((source) => join(root, source));
   const app = await Application.bootstrap(
     {
       entryPoints,
       tsconfig: join(root, 'tsconfig.json'),
       // The build checks the types, and doing so again would take most of the time.
       skipErrorChecking: true,
+      blockTags: [...OptionDefaults.blockTags, '@cluster'],
       excludeInternal: true,
       excludeProtected: true,
       excludeExternals: true,
@@ -86,12 +88,19 @@ class ApiReader {
     Object.assign(this, { root, context, checker: context.checker });
   }
 
-  exportsOf({ source, module: name }) {
-    const module = this.context.project.children.find((child) =>
-      this.placeOf(this.context.getSymbolFromReflection(child)).startsWith(`${source}:`),
-    );
-    const items = module.children.filter((child) => child.name !== 'default').map((child) => this.exportOf(child));
-    return [{ kind: 'module', title: name, comment: commentOf(module.comment), where: source }, ...items];
+  exportsOf(page) {
+    const items = new Map();
+    const modules = Object.entries(page.modules).map(([title, source]) => {
+      const module = this.context.project.children.find((child) =>
+        this.placeOf(this.context.getSymbolFromReflection(child)).startsWith(`${source}:`),
+      );
+      for (const child of module.children.filter(({ name }) => name !== 'default')) {
+        if (!items.has(child.name)) items.set(child.name, { ...this.exportOf(child), modules: [] });
+        items.get(child.name).modules.push(title);
+      }
+      return { kind: 'module', title, comment: commentOf(module.comment), where: source };
+    });
+    return [...modules, ...items.values()];
   }
 
   exportOf(child) {
@@ -113,7 +122,8 @@ class ApiReader {
     if (reflection.kindOf(ReflectionKind.TypeAlias) && reflection.children === undefined) {
       const symbol = this.context.getSymbolFromReflection(reflection);
       const type = this.checker.getDeclaredTypeOfSymbol(symbol);
-      const isExempt = DESCRIBED_ELSEWHERE.includes(name);
+      const isOfInterface = ((type.symbol?.flags ?? 0) & ts.SymbolFlags.Interface) !== 0;
+      const isExempt = isOfInterface || DESCRIBED_ELSEWHERE.includes(name);
       const hasMembers = !type.isUnion() && type.getProperties().length > 0 && !isExempt;
       return {
         ...item,
@@ -209,7 +219,7 @@ class ApiReader {
     const result = called.startsWith('new ') ? '' : `: ${returned}`;
     const line = `${called}(${parameters.join(', ')})${result}`;
     const folded = `${called}(\n${parameters.map((one) => `  ${one},\n`).join('')})${result}`;
-    return { kind: 'call', code: line.length <= 100 ? line : folded, options };
+    return { kind: 'call', code: line.length <= 100 ? line : folded, returned, options };
   }
 
   optionsOf(type) {
@@ -258,5 +268,6 @@ function commentOf(comment) {
       .trim();
   if (comment === undefined || join(comment.summary) === '') return undefined;
   const tagged = (tag) => comment.getTags(tag).map(({ content }) => join(content));
-  return { text: join(comment.summary), throws: tagged('@throws'), examples: tagged('@example') };
+  const [cluster] = tagged('@cluster');
+  return { text: join(comment.summary), throws: tagged('@throws'), examples: tagged('@example'), cluster };
 }

@@ -2,10 +2,14 @@
 
 /** Returns the item that describes a member of `owner`, if that is the same call or property of another type. */
 export function originalOf(page, exports, owner, member) {
-  const original = exports.find(({ title }) => title === page.sameCalls[owner.title]);
   // Closing a reader does not close the database.
   if (owner.title === 'Reader' && member.name === 'close') return undefined;
-  return original?.members?.find(({ name }) => name === member.name);
+  return (page.sameCalls?.[owner.title] ?? []).map((type) => memberOf(exports, type, member.name)).find(Boolean);
+}
+
+/** Returns the item of the member `name` of an exported type, if it has one. */
+export function memberOf(exports, type, name) {
+  return exports.find(({ title }) => title === type)?.members?.find((member) => member.name === name);
 }
 
 /** Returns one message for each public name without a comment, and for each main call without an example. */
@@ -14,7 +18,9 @@ export function omissionsOf(page, exports) {
     owner,
     ...(owner.members ?? []).filter((one) => originalOf(page, exports, owner, one) === undefined),
   ]);
-  const options = items.flatMap((item) => item.options ?? []).flatMap(({ members }) => members);
+  // The notes on a cluster show options of the members that are not described themselves.
+  const all = exports.flatMap((owner) => [owner, ...(owner.members ?? [])]);
+  const options = all.flatMap((item) => item.options ?? []).flatMap(({ members }) => members);
   const bare = [...items, ...options].filter(({ comment }) => comment === undefined);
   const hasExample = (title) => items.find((item) => item.title === title)?.comment?.examples.length > 0;
   return [
@@ -22,6 +28,6 @@ export function omissionsOf(page, exports) {
     ...exports
       .filter(({ hasMembers }) => hasMembers)
       .map(({ where, name }) => `${where}: ${name} needs the tag @interface`),
-    ...page.examples.filter((title) => !hasExample(title)).map((title) => `${page.module}: ${title} has no @example`),
+    ...page.examples.filter((title) => !hasExample(title)).map((title) => `${page.name}.md: ${title} has no @example`),
   ];
 }

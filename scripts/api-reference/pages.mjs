@@ -1,9 +1,11 @@
 /**
  * The pages of the API reference.
  *
+ *   modules    maps each module of the page to its source. An export that several modules have appears once.
  *   main       the exports that open the page, in this order. The others follow in alphabetical order.
- *   sameCalls  maps a type to the one whose calls it repeats. The page links to those calls, and describes only the
+ *   sameCalls  maps a type to those whose members it repeats. The page links to those members, and describes only the
  *              others.
+ *   onCluster  maps a type to its counterpart on a cluster. Each call gets a note on how the counterpart differs.
  *   examples   the calls that must have an example
  */
 const words = (text) => text.trim().split(/\s+/);
@@ -31,7 +33,6 @@ export const DESCRIBED_ELSEWHERE = words(
 );
 
 const CONDITIONS = words('ifAbsent ifValue ifVersion');
-const PAST_STATES = words('snapshot asOf staleMs');
 
 /**
  * The options that the declarations of a type and its calls admit, but that a call refuses. The reference leaves them
@@ -42,73 +43,48 @@ export const REFUSED_OPTIONS = {
   TxnPutOptions: CONDITIONS,
   TableWriter: [...CONDITIONS, 'keepExpiry'],
   TablePutOptions: [...CONDITIONS, 'keepExpiry'],
-  ClusterTransaction: [...PAST_STATES, 'reuse'],
-  TransactionPutOptions: PAST_STATES,
 };
 
 const MAIN_CALLS = `get getMany getEntry put del batch add scan page count deleteRange clear transaction begin snapshot watch collection lock
   modify find live election close`;
 
-const COMMON_INTERFACE = (db, transaction, scan) => ({
-  Database: db,
-  DatabaseRows: db,
-  DatabaseCollection: db,
-  DatabaseTransaction: transaction,
-  DatabaseScan: scan,
-});
+/** Returns the entries of `sameCalls` for several types that repeat the same ones. */
+const repeating = (originals, types) => Object.fromEntries(words(types).map((type) => [type, words(originals)]));
 
 export const PAGES = [
   {
     name: 'nokv',
-    module: 'nokv',
-    source: 'src/index.ts',
+    modules: { nokv: 'src/index.ts', 'nokv/client': 'src/library/client/index.ts' },
     main: words(`
-      open Db DefinedCollection Index Transaction Scan DbIterator Snapshot Watch Collection Lock Election Leadership attach Reader
-      restoreBackup listBackups describeBackups verifyBackups pruneBackups changeKey BackupFollower openTableWriter TableWriter NokvError hasCode`),
+      open connect Db ClusterClient DefinedCollection Index Transaction Scan DbIterator Snapshot Watch Collection Database Lock
+      Election Leadership attach Reader restoreBackup listBackups describeBackups verifyBackups pruneBackups changeKey
+      BackupFollower openTableWriter TableWriter NokvError hasCode`),
     sameCalls: {
-      Collection: 'Db',
-      Reader: 'Db',
-      ReaderRows: 'Db',
-      Leadership: 'Lock',
-      ...COMMON_INTERFACE('Db', 'Transaction', 'Scan'),
+      ...repeating('Db', 'ClusterClient Collection Reader ReaderRows Database DatabaseRows'),
+      ...repeating('Db Collection ClusterClient', 'TypedClient ClusterCollection DatabaseCollection'),
+      ...repeating('Transaction', 'ClusterTransaction TypedTransaction DatabaseTransaction'),
+      ...repeating('Scan', 'TypedScan DatabaseScan'),
+      ...repeating('Scan TypedScan', 'ClusterScan'),
+      ...repeating('Snapshot', 'ClusterSnapshot DatabaseSnapshot'),
+      ...repeating('Watch', 'ClusterWatch'),
+      ...repeating('Lock', 'Leadership'),
     },
+    onCluster: { Db: 'TypedClient', Transaction: 'TypedTransaction', Scan: 'TypedScan', Snapshot: 'ClusterSnapshot' },
     examples: [
-      ...words('open attach restoreBackup hasCode Db.define DefinedCollection.index'),
+      ...words('open connect attach restoreBackup hasCode Db.define DefinedCollection.index'),
       ...callsOf('Db', `${MAIN_CALLS} iterator backup followBackup stats`),
     ],
   },
   {
-    name: 'client',
-    module: 'nokv/client',
-    source: 'src/library/client/index.ts',
-    main: words(`
-      connect ClusterClient TypedClient DefinedCollection Index ClusterTransaction ClusterScan ClusterSnapshot ClusterWatch
-      ClusterCollection Lock Election Leadership NokvError hasCode`),
-    sameCalls: {
-      TypedClient: 'ClusterClient',
-      ClusterCollection: 'ClusterClient',
-      TypedTransaction: 'ClusterTransaction',
-      TypedScan: 'ClusterScan',
-      TransactionScan: 'ClusterScan',
-      Leadership: 'Lock',
-      ...COMMON_INTERFACE('ClusterClient', 'ClusterTransaction', 'ClusterScan'),
-    },
-    examples: ['connect', ...callsOf('ClusterClient', MAIN_CALLS)],
-  },
-  {
     name: 'level',
-    module: 'nokv/level',
-    source: 'src/library/level/index.ts',
+    modules: { 'nokv/level': 'src/library/level/index.ts' },
     main: words('Level ClusterLevel'),
-    sameCalls: {},
     examples: ['Level.constructor', 'ClusterLevel.constructor'],
   },
   {
     name: 'keyv',
-    module: 'nokv/keyv',
-    source: 'src/library/keyv/index.ts',
+    modules: { 'nokv/keyv': 'src/library/keyv/index.ts' },
     main: ['KeyvNokv'],
-    sameCalls: {},
     examples: ['KeyvNokv.constructor'],
   },
 ];

@@ -1,10 +1,10 @@
 /**
  * Runs each example of the API reference with an empty `db`, and compares its output with the comments after
  * `console.log`. Embedded examples use the built package, which has real worker threads. The others use a simulated
- * cluster, whatever address they name.
+ * cluster, whatever address they name. The example of a call that both shapes have runs on both.
  */
 
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -15,7 +15,6 @@ import { connectWithEnv, endOf, hasCode } from '../../src/library/client/index.j
 import { ClusterLevel } from '../../src/library/level/index.js';
 import { ROOT } from '../commands/support/spawn.js';
 import { startCluster } from '../support/simulated-cluster.js';
-import { blocksOf } from './markdown.js';
 
 const require = createRequire(join(ROOT, 'package.json'));
 const ENCODINGS = { keyEncoding: 'utf8', valueEncoding: 'json' } as const;
@@ -60,14 +59,32 @@ async function runOnCluster(code: string): Promise<string[]> {
 const promisedBy = (code: string): string =>
   Array.from(code.matchAll(/console\.log\(.*\); \/\/ (.*)$/gm), ([, text]) => text).join(', ');
 
-describe.each(['nokv', 'client', 'level', 'keyv'])('docs/reference/api/%s.md', (page) => {
-  const examples = blocksOf(`docs/reference/api/${page}.md`)
-    .filter(({ language }) => language === 'js')
-    .map(({ code }) => code);
+/** The headings of the calls that a cluster has too, unless their section says otherwise. */
+const SHARED_CALL = /^#+ ((Db|Transaction|Defined\w+|Index\w*|Lock|Election|Leadership)\.|hasCode|endOf)/;
 
-  it.each(examples)('has an example that prints what it says: %#', async (code) => {
-    const needsCluster = page === 'client' || code.includes('ClusterLevel');
-    const lines = await (needsCluster ? runOnCluster(code) : runEmbedded(code));
+/** Follows the rule of docs/reference/api.md for a cluster: it awaits every read, and iterates with `for await`. */
+const awaited = (code: string): string =>
+  code
+    .replaceAll(/\b\w+\.(get|getEntry|getMany|has|page|snapshot|scan\([^()]*\)\.take)\([^()]*\)/g, '(await $&)')
+    .replaceAll(/for (?=\(.*\.scan\()/g, 'for await ')
+    .replaceAll(/(?<!async )\(txn\) =>/g, 'async $&');
+
+function examplesOf(page: string): { heading: string; shape: 'embedded' | 'cluster'; code: string }[] {
+  const sections = readFileSync(join(ROOT, `docs/reference/api/${page}.md`), 'utf8').split(/^(?=#+ )/m);
+  return sections.flatMap((section) => {
+    const heading = section.slice(section.indexOf(' ') + 1, section.indexOf('\n'));
+    const isShared = SHARED_CALL.test(section) && !section.includes('This call does not exist.');
+    return Array.from(section.matchAll(/^```js\n(.*?)^```/gms)).flatMap(([, code = '']) => {
+      if (/nokv\/client|ClusterLevel/.test(code)) return [{ heading, shape: 'cluster', code } as const];
+      const onCluster = isShared ? [{ heading, shape: 'cluster', code: awaited(code) } as const] : [];
+      return [{ heading, shape: 'embedded', code } as const, ...onCluster];
+    });
+  });
+}
+
+describe.each(['nokv', 'level', 'keyv'])('docs/reference/api/%s.md', (page) => {
+  it.each(examplesOf(page))('has an example of $heading that prints what it says: $shape', async ({ shape, code }) => {
+    const lines = await (shape === 'cluster' ? runOnCluster(code) : runEmbedded(code));
     expect(lines.join(', '), code).toBe(promisedBy(code));
   });
 });
