@@ -155,7 +155,7 @@ describe('the reports', () => {
       █           garbage, beside ░ live values
       collect     at least 40% is garbage, so a collection rewrites it
 
-      returned 15.7 KiB: 21.6 KiB before, 5.9 KiB after
+      returned 20.8 KiB: 21.6 KiB before, 765 B after
       "
     `);
   });
