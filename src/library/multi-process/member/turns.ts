@@ -3,8 +3,8 @@
  * request that obtained it.
  *
  * A transaction's function may await a write of its own that the turn stalls. The turn then yields, by the rules of
- * engine/concurrency/reservation.ts: the member releases it, and withholds the result of that write until the lease would have
- * ended.
+ * engine/concurrency/reservation.ts: the member releases it, and withholds the result of that write until the lease
+ * would have ended.
  */
 
 import type { Env } from '../../../base/env.js';
