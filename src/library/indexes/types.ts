@@ -1,4 +1,6 @@
-/** The options and results of defined collections and their indexes. library/types/defined.ts declares their methods. */
+/**
+ * The options and results of defined collections and their indexes. library/types/defined.ts declares their methods.
+ */
 
 import type { EncodingName } from '../encoding/encoding.js';
 import type { StandardSchema } from './standard-schema.js';
