@@ -9,7 +9,7 @@
  * New nodes first open the workdirs of a killed old cluster. Then the old cluster is upgraded node by node under the
  * workloads of the chaos test, two nodes go back and forth, and the cluster version is raised if this build has a newer
  * one. This build also restores and continues the release's backups, its indexes and its change history. Every result
- * must be exact. The load meets only orderly restarts and single kills.
+ * must be exact, and no call of a client may fail. The load meets only orderly restarts and single kills.
  *
  *   --old DIR       a built checkout of the release, to use instead
  *   --regions N     adds empty regions until the cluster starts with N, so that its stores hibernate as large ones do

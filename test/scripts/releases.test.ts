@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { RELEASES } from '../../scripts/lib/releases.mjs';
-import { CLUSTER_VERSION_MAX } from '../../src/cluster/rpc/messages/cluster-record.js';
+import { VERSIONS } from '../../src/base/features.js';
 import { read } from '../docs/markdown.js';
 import { hasRelease } from './has-release.js';
 
@@ -39,7 +39,7 @@ it('the table of versions lists the package and all releases', () => {
       return { version, commit, reports, clusterVersion: Number(/(\d+) \|$/.exec(line)?.[1] ?? 0) };
     });
   expect(rows).toEqual([
-    { version: VERSION, commit: '', reports: VERSION, clusterVersion: CLUSTER_VERSION_MAX },
+    { version: VERSION, commit: '', reports: VERSION, clusterVersion: VERSIONS.cluster.newest },
     ...RELEASES,
   ]);
 });

@@ -3,29 +3,31 @@
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { PACKAGE_VERSION } from '../../src/base/version.js';
 import type { InitialRegion } from '../../src/cluster/raftstore/region/initial-regions.js';
-import { STORE_KEY } from '../../src/cluster/raftstore/region/store-rows.js';
 import type * as Records from '../../src/cluster/rpc/messages/cluster-record.js';
-import { FAMILY_SYSTEM } from '../../src/engine/key.js';
 import type { ClusterAdmin } from '../../src/library/client/admin/cluster-admin.js';
 import type { ClusterClient } from '../../src/library/client/index.js';
-import type { ClusterNode, NodeOptions } from '../../src/server/store/node.js';
+import type { NodeOptions } from '../../src/server/store/node.js';
 import { PORT, SimulatedCluster, timesOf } from '../support/simulated-cluster.js';
 import { SimulatedWorld } from '../support/simulated-world.js';
 
 const past = vi.hoisted(() => ({
-  /** First starts leave the record that a workdir of an earlier release implies. */
+  /** First starts create the record of a cluster that was upgraded from release 0.4, which has no identity. */
   createsLegacy: false,
+  version: 4,
 }));
 
 vi.mock('../../src/cluster/rpc/messages/cluster-record.js', async (original) => {
   const records = await original<typeof Records>();
-  const newClusterRecord: typeof records.newClusterRecord = (identity) =>
-    past.createsLegacy ? records.LEGACY_RECORD : records.newClusterRecord(identity);
+  const newClusterRecord: typeof records.newClusterRecord = (identity) => ({
+    ...(past.createsLegacy ? records.LEGACY_RECORD : records.newClusterRecord(identity)),
+    version: past.version,
+  });
   return { ...records, newClusterRecord };
 });
 
 beforeEach(() => {
   past.createsLegacy = false;
+  past.version = 4;
 });
 
 const COMMON = { clusterId: 'nokv', times: timesOf(50) };
@@ -121,7 +123,7 @@ async function writeSkew(db: ClusterClient, options = {}): Promise<number> {
 
 describe.each([
   ['a new cluster', false, { version: 4, isolation: 'serializable' }],
-  ['an existing cluster', true, { version: 1, isolation: 'snapshot' }],
+  ['an existing cluster', true, { version: 4, isolation: 'snapshot' }],
 ])('%s', (_name, isLegacy, settings) => {
   beforeEach(() => {
     past.createsLegacy = isLegacy;
@@ -282,11 +284,13 @@ describe('a client', () => {
 });
 
 describe('the cluster version', () => {
-  const storeRowFormat = ({ db }: ClusterNode) => db.reader.get(FAMILY_SYSTEM, STORE_KEY, 1)?.[0];
-  const workdirFormat = ({ db }: ClusterNode) => db.db.parts.tree.formatVersion;
+  /** Starts a store that stands for one of release 0.10.0 at an outdated version. It is alone, and so refuses no node. */
+  function startOutdated(world: SimulatedWorld): Promise<Cluster> {
+    past.version = 3;
+    return new Cluster(world, 1, 1, 0).start();
+  }
 
-  it('is raised only when all nodes answer', async () => {
-    past.createsLegacy = true;
+  it('is raised only while all nodes answer', async () => {
     const world = new SimulatedWorld(9);
     const cluster = await new Cluster(world, 1, 3, 1).start();
     await world.until(() => cluster.registered.length === 3);
@@ -297,29 +301,32 @@ describe('the cluster version', () => {
     cluster.kill('pd');
     await expect(raise()).rejects.toThrow('the control plane cannot be asked');
     await world.settled(cluster.startPd({ isFirstStart: true }));
-    expect(await cluster.agreed()).toMatchObject({ version: 1, isolation: 'snapshot' });
-    const nodes = () => [...cluster.nodes.values(), ...cluster.members.values()];
-    expect(nodes().map(storeRowFormat)).toEqual([1, 1, 1, 1]);
-    expect(nodes().map(workdirFormat)).toEqual([4, 4, 4, 4]);
-    expect(nodes().some((node) => node.cluster.allows(2))).toBe(false);
-    await expect(cluster.command((admin) => admin.setHistory(60_000))).rejects.toThrow('needs cluster version 2');
-
-    await raise();
-    expect(nodes().map(storeRowFormat)).toEqual([2, 2, 2, 2]);
-    expect(nodes().map(workdirFormat)).toEqual([5, 5, 5, 5]);
-    expect(nodes().every((node) => node.cluster.allows(2))).toBe(true);
-    const settings = await cluster.command((admin) => admin.settings());
-    expect(settings.record.isolation).toBe('snapshot');
-    expect(settings.nodes.map((node) => node.nokvVersion)).toEqual(Array(4).fill(PACKAGE_VERSION));
+    await cluster.agreed();
+    const { after } = await raise();
+    expect(after.nodes.map((node) => node.nokvVersion)).toEqual(Array(4).fill(PACKAGE_VERSION));
   });
 
-  it('gives the nodes of a new cluster the newest workdir format', async () => {
-    const cluster = await new Cluster(new SimulatedWorld(9), 1, 1, 1).start();
-    await cluster.agreed();
-    // A node raises its format after it has stored the record.
-    const formats = () => [...cluster.nodes.values(), ...cluster.members.values()].map(workdirFormat);
-    await cluster.until(() => formats().every((format) => format > 4), 1000);
-    expect(formats()).toEqual([5, 5]);
+  it.each([
+    ['with an identity', false],
+    ['without an identity', true],
+  ])('keeps clients out of an outdated cluster %s, but is shown and raised', async (_name, isLegacy) => {
+    past.createsLegacy = isLegacy;
+    const world = new SimulatedWorld(9);
+    const cluster = await startOutdated(world);
+    const refusal = { code: 'NOKV_REFUSED', hint: expect.stringContaining('nokv cluster upgrade') as string };
+    await expect(cluster.client()).rejects.toMatchObject(refusal);
+    await expect(cluster.command((admin) => admin.setHistory(60_000))).rejects.toMatchObject(refusal);
+    expect((await cluster.command((admin) => admin.settingsOfAnyVersion())).record.version).toBe(3);
+    expect((await cluster.command((admin) => admin.raiseVersion())).after.record.version).toBe(4);
+    await world.settled((await cluster.client()).put('a', '1'));
+  });
+
+  it('is not raised by an empty store that joins, which learns nothing from an outdated cluster', async () => {
+    const world = new SimulatedWorld(9);
+    const cluster = await startOutdated(world);
+    await world.settled(cluster.startStore(2, { isJoining: true, stores: cluster.storeAddresses([1, 2]) }));
+    await world.pass(5000);
+    expect(cluster.records).toMatchObject([{ version: 3 }, { identity: 0, version: 1, revision: 0 }]);
   });
 
   it('is not raised beyond this build, or by a request for another cluster', async () => {

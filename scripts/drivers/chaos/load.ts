@@ -33,6 +33,8 @@ export class Load {
   readonly counts: Record<string, Record<Outcome, number>>;
   /** The number of operations of hasty clients that have timed out. */
   hastyTimeouts = 0;
+  /** Describes each call of a client that has failed, unless the cause was a conflict with another transaction. */
+  readonly failedCalls: string[] = [];
   readonly #pauseMs: number;
   /** Acknowledged operations for each pair of a workload and a client that must make progress. */
   readonly #progress = new Map<string, number>();
@@ -94,6 +96,7 @@ export class Load {
         throw new Violation(message, { cause: error });
       }
       if (client.isHasty && codeOf(error) === 'NOKV_TIMEOUT') this.hastyTimeouts++;
+      if (codeOf(error) !== 'NOKV_CONFLICT') this.failedCalls.push(`${workload} (${client.name}): ${String(error)}`);
       outcome = (error as { outcome?: string }).outcome === 'unknown' ? 'unknown' : 'none';
     }
     this.count(workload, client, outcome);

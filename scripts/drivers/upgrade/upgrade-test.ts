@@ -5,7 +5,7 @@
 
 import { cpSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { CLUSTER_VERSION_MAX } from '../../../src/cluster/rpc/messages/cluster-record.js';
+import { VERSIONS } from '../../../src/base/features.js';
 import { type Node, THIS_BUILD } from '../../lib/cluster-plan.js';
 import { RELEASES } from '../../lib/releases.mjs';
 import { type Db, Load } from '../chaos/load.js';
@@ -25,7 +25,7 @@ import { RedisData } from './redis-data.js';
 import { checkMixedMembers } from './shared-workdir.js';
 
 const TIMEOUT_MS = 30_000;
-const HAS_NEWER_VERSION = RELEASES[0].clusterVersion < CLUSTER_VERSION_MAX;
+const HAS_NEWER_VERSION = RELEASES[0].clusterVersion < VERSIONS.cluster.newest;
 /** This row compresses well, and its value goes to the value log. */
 const LARGE = { key: 'new/large', value: 'compressible '.repeat(1000) };
 type Release = 'old' | 'new';
@@ -110,6 +110,11 @@ class UpgradeTest {
     if (isShort) await this.#step('one process of each kind is upgraded under load', () => this.#upgradeOneOfEach());
     else await this.#upgradeAll();
     await this.#step('no write was lost or repeated', finish);
+    await this.#step('no call of a client has failed', () => {
+      const { failedCalls } = this.#load!;
+      check(failedCalls.length === 0, () => `these calls have failed:\n${failedCalls.join('\n')}`);
+      return Promise.resolve();
+    });
     await this.#step('new gateways read all Redis data', async () => {
       await this.#data.verifyRedis();
       await this.#verifyRedisData();
@@ -314,7 +319,7 @@ class UpgradeTest {
 
   async #raiseVersion(): Promise<void> {
     const { version } = await operate(this.#bed, 'upgrade');
-    checkEqual(version, CLUSTER_VERSION_MAX, 'the cluster version after the upgrade');
+    checkEqual(version, VERSIONS.cluster.newest, 'the cluster version after the upgrade');
   }
 
   async #refuseOldNodes(): Promise<void> {

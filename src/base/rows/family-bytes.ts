@@ -9,7 +9,7 @@ export const FAMILY_REPLICATED_SYSTEM = 0x40;
 /** The element rows and the parent rows of Redis collections that lie beside their keys (docs/internals/redis.md). */
 export const FAMILY_ELEMENTS = 0x60;
 export const FAMILY_OWNERS = 0x70;
-/** Only cluster version 2 and workdir format 5 allow rows in these families. */
+/** The families that only Redis collections use. */
 export const COLLECTION_FAMILIES: readonly number[] = [FAMILY_ELEMENTS, FAMILY_OWNERS];
 /** The families whose rows are all user data. Backups, followers and repairs copy them whole. */
 export const DATA_FAMILIES: readonly number[] = [FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_WRITE, ...COLLECTION_FAMILIES];

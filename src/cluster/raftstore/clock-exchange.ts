@@ -6,7 +6,6 @@
 import type { Env } from '../../base/env.js';
 import { FAMILY_SYSTEM } from '../../engine/key.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
-import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../rpc/messages/cluster-record.js';
 import type { ClockMessage } from '../rpc/messages/peer.js';
 import type { NodeClock } from '../rpc/messages/status.js';
 import type { Transport } from '../rpc/services.js';
@@ -77,9 +76,8 @@ export class ClockExchange {
 
   receive(fromStore: number, { wallMs, offsetMs }: ClockMessage): void {
     this.#clocks.record(fromStore, wallMs);
-    // Only a cluster of this version has an offset. A store that has no identity yet may be connected to another
-    // cluster.
-    if (this.#host.regions.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4)) this.#clocks.raiseOffset(offsetMs);
+    // A store that has no identity yet may be connected to another cluster.
+    if (this.#host.regions.cluster.record.identity !== 0) this.#clocks.raiseOffset(offsetMs);
   }
 
   tick(): void {
@@ -107,11 +105,10 @@ export class ClockExchange {
    * refusal.
    */
   async realign(done: () => Reply): Promise<Reply> {
-    // An older store would not convert the times of its clients.
-    if (!this.#host.regions.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4)) {
-      const message = `Cannot realign the time before cluster version ${CLUSTER_VERSION_OF_PROTOCOL_4}`;
-      const hint = 'Update all nodes, and raise the cluster version: docs/operations/upgrading.md';
-      return refused('NOKV_REFUSED', message, { hint });
+    // The other stores would ignore the offset.
+    if (this.#host.regions.cluster.record.identity === 0) {
+      const message = 'Cannot realign the time: this store does not know the identity of its cluster yet';
+      return refused('NOKV_BUSY', message, { hint: 'Start the other stores', isRetryable: true });
     }
     const confirmedMs = this.#confirmedMs();
     if (confirmedMs === 0) {

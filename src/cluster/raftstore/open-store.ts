@@ -30,6 +30,7 @@ import { DEFAULT_RAFT_LOG_OPTIONS, RaftLogStore, type RaftLogOptions } from '../
 import type { Transport } from '../rpc/services.js';
 import { ClusterState } from './cluster/cluster-state.js';
 import { initialRows } from './cluster/initial-metadata.js';
+import { admitRecord, CHECKED, refuseOutdatedWorkdir } from './cluster/upgrade-store.js';
 import { RunHistory } from './lifecycle/run-history.js';
 import { refuseHalfSetAside } from './lifecycle/set-aside.js';
 import { type InitialRegion, regionsOfStore, wholeRegion } from './region/initial-regions.js';
@@ -68,7 +69,7 @@ export interface OpenStoreOptions extends StoreOptions {
 export interface OpenedStore {
   readonly store: Store;
   readonly regions: Regions;
-  /** Has the cluster record: ask `cluster.allows(version)` before a newer format or call is used. */
+  /** Has the cluster record. Pass its version to `hasFeature` before a newer format or call is used. */
   readonly cluster: ClusterState;
   readonly db: ClusterDb;
   readonly log: RaftLogStore;
@@ -77,7 +78,7 @@ export interface OpenedStore {
 
 /**
  * @throws NokvError NOKV_NOT_FOUND for an empty workdir without `isFirstStart`, NOKV_REFUSED for one of another cluster
- * or store; ModeError, LockedError, CorruptionError, FormatError, IoError
+ * or store, NOKV_FORMAT for an outdated cluster version; ModeError, LockedError, CorruptionError, FormatError, IoError
  */
 export async function openStore(
   given: Env,
@@ -88,6 +89,7 @@ export async function openStore(
   const others = [...options.addresses].flatMap(([id, address]) => (id === options.storeId ? [] : [address]));
   refuseHalfSetAside(given.fs, workdir, others);
   await runOffThread(prepareSteps(given, workdir, options));
+  await refuseOutdatedWorkdir(given, workdir, options.engine);
   const explained = (error: unknown): unknown =>
     withRejoinHint(given.fs, error, workdir, options.isPdMember === true, others);
   const engine = { ...options.engine, createIfMissing: isNew(options) };
@@ -101,6 +103,7 @@ export async function openStore(
     await db.salvager.start();
     db.lost.load();
     const cluster = new ClusterState(db, env.log, await storeRow(env, db, workdir, options));
+    await admitRecord(given, workdir, cluster);
     if (cluster.store.clusterId === '' && options.clusterId !== '') {
       await cluster.saveStore({ ...cluster.store, clusterId: options.clusterId });
     }
@@ -122,7 +125,8 @@ export async function openStore(
     // A seeded workdir may be rolled back. It keeps that right if loading the replicas fails, and must lose it before
     // they run.
     const mode = readMode(env.fs, workdir);
-    if (mode.mode === SEEDED) await runOffThread(writeModeSteps(given.fs, workdir, { ...mode, mode: CLUSTER }));
+    if (mode.mode === SEEDED)
+      await runOffThread(writeModeSteps(given.fs, workdir, { ...mode, mode: CLUSTER, ...CHECKED }));
     store.start();
     return { store, regions, cluster, db, log, close: closerOf(store, log, db) };
   } catch (error) {
@@ -181,7 +185,7 @@ function* prepareSteps(env: Env, workdir: string, options: OpenStoreOptions): Sy
   }
   yield* makeDirectorySteps(fs, workdir, OWNER_ONLY);
   const { clusterId, storeId } = options;
-  yield* writeModeSteps(fs, workdir, { mode: CLUSTER, clusterId, storeId });
+  yield* writeModeSteps(fs, workdir, { mode: CLUSTER, clusterId, storeId, ...CHECKED });
 }
 
 /** Reads the store row and checks it against the options. At the first start, writes the initial rows instead. */

@@ -170,14 +170,13 @@ export class PeerRequests {
       order: this.#order,
       writes,
       locks,
-      txnLimits: txnLimitsOf(this.#host.env, this.#host.cluster),
+      txnLimits: txnLimitsOf(this.#host.env),
       reader,
       execution: this.#execution,
       clock: this.#host.env.clock,
       clocks: this.#host.clocks,
       db: this.#host.db,
       space: this.#host.space,
-      cluster: this.#host.cluster,
       propose: (entry) => this.#peer.proposeEntry(entry),
       wake: () => {
         this.#peer.schedule();

@@ -10,9 +10,7 @@ import { containsKey, FIRST_KEY } from '../../base/key-range.js';
 import { unreadableFileOf } from '../../engine/corruption/bad-sectors.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import type { Call, Request, Result, RpcResponse } from '../rpc/messages/calls.js';
-import { BLANK_RECORD, CLUSTER_VERSION_OF_PROTOCOL_4 } from '../rpc/messages/cluster-record.js';
-import { type BulkCall, isBulkCall, keysOfBulkCall } from '../rpc/messages/ingest.js';
-import { usesUpdates } from '../rpc/messages/kv.js';
+import { isBulkCall, keysOfBulkCall } from '../rpc/messages/ingest.js';
 import type { AdminCommands } from './admin/admin-commands.js';
 import type { ClockExchange } from './clock-exchange.js';
 import type { AddressBook } from './cluster/address-book.js';
@@ -79,10 +77,6 @@ type Handler<C> = (call: C, request: Request, peer: Peer | undefined, isGone?: (
 type PeerHandler<C> = (call: C, request: Request, peer: Peer) => Outcome;
 type Handlers = { readonly [C in Call as C['kind']]: Handler<C> };
 
-const INGEST_NEEDS_UPGRADE = refused('NOKV_REFUSED', 'Cannot ingest: the cluster is not upgraded', {
-  hint: 'Update all nodes, and run "nokv cluster upgrade"',
-});
-
 /** A node that has a secret answers the `access` call before it reaches the store. */
 const NO_USERS = refused('NOKV_INVALID', 'Cannot manage users: the cluster has no secret', {
   hint: 'Start all nodes with --secret-file; see docs/operations/security.md',
@@ -136,11 +130,16 @@ function newHandlers(host: RequestRouterHost, router: RequestRouter): Handlers {
     scan: throughRaft,
     backup: throughRaft,
     changes: throughRaft,
-    ...writeHandlers(host, throughRaft),
+    write: throughRaft,
+    prewrite: throughRaft,
     resolve: settleHandler(host, router, throughRaft),
     validate: throughRaft,
-    ...executionHandlers(host, throughRaft),
-    ...ingestHandlers(host, throughRaft),
+    execute: throughRaft,
+    reserve: throughRaft,
+    'region-timestamp': throughRaft,
+    ingest: throughRaft,
+    piece: throughRaft,
+    assemble: throughRaft,
     // The node's service handles `record`, and PD's handles `report`. If one arrives here, the peer's read queue
     // rejects it.
     record: throughRaft,
@@ -165,42 +164,12 @@ function localReadHandlers(
   return {
     estimate: afterApply((call, _request, peer) => estimateRegion(db, peer, call)),
     digest: afterApply((call, { rangeVersion: epochVersion }, peer) =>
-      installer.isInstallingFor(peer)
-        ? OVERLOADED
-        : digestPage({ clock, db, cluster: regions.cluster }, peer, call, epochVersion),
+      installer.isInstallingFor(peer) ? OVERLOADED : digestPage({ clock, db }, peer, call, epochVersion),
     ),
     'content-digest': afterApply((call, _request, peer) =>
       contentDigestPage({ clock, db }, peer, call, regions.clocks.offsetMs),
     ),
   };
-}
-
-const UPDATES_NEED_UPGRADE = refused(
-  'NOKV_REFUSED',
-  'Cannot use add, min, max, keepExpiry or ifVersion: the cluster is not upgraded',
-  { hint: 'Update all nodes, and run "nokv cluster upgrade"' },
-);
-
-const VERSION_UNKNOWN = refused('NOKV_NOT_LEADER', 'Cannot answer: the store has not learned the cluster version yet', {
-  isRetryable: true,
-});
-
-/**
- * An older replica could not apply an entry that stores the result of an atomic operation, and an older leader could
- * not take a retry.
- */
-function writeHandlers(
-  { regions }: RequestRouterHost,
-  throughRaft: Handler<Call>,
-): Pick<Handlers, 'write' | 'prewrite'> {
-  const handler: Handler<Extract<Call, { kind: 'write' | 'prewrite' }>> = (call, request, peer) => {
-    if (regions.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4) || !usesUpdates(call)) {
-      return throughRaft(call, request, peer);
-    }
-    const isStarting = regions.cluster.record.revision === BLANK_RECORD.revision;
-    return isStarting ? VERSION_UNKNOWN : UPDATES_NEED_UPGRADE;
-  };
-  return { write: handler, prewrite: handler };
 }
 
 /** A leader gets the commitTs of a `commit-above` from PD, and then handles the request again. */
@@ -218,31 +187,6 @@ function settleHandler(
       router.handle({ ...request, call: commit }, () => false),
     );
   };
-}
-
-/** The requests whose entries an older replica could not apply. */
-function ingestHandlers({ regions }: RequestRouterHost, throughRaft: Handler<Call>): Pick<Handlers, BulkCall['kind']> {
-  const handler: Handler<BulkCall> = (call, request, peer) =>
-    regions.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4) ? throughRaft(call, request, peer) : INGEST_NEEDS_UPGRADE;
-  return { ingest: handler, piece: handler, assemble: handler };
-}
-
-const EXECUTION_NEEDS_UPGRADE = refused('NOKV_REFUSED', 'Cannot execute at the leader: the cluster is not upgraded', {
-  hint: 'Update all nodes, and run "nokv cluster upgrade"',
-});
-
-/**
- * An older replica could not apply the entry of an `execute` call, and an older leader would not honour a reservation.
- */
-function executionHandlers(
-  { regions }: RequestRouterHost,
-  throughRaft: Handler<Call>,
-): Pick<Handlers, 'execute' | 'reserve' | 'region-timestamp'> {
-  const handler: Handler<Call> = (call, request, peer) => {
-    if (!regions.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4)) return EXECUTION_NEEDS_UPGRADE;
-    return throughRaft(call, request, peer);
-  };
-  return { execute: handler, reserve: handler, 'region-timestamp': handler };
 }
 
 /** The requests of a backup follower, each of which concerns many regions. */

@@ -14,7 +14,7 @@ export default class ClusterEncryption extends InspectingCommand<typeof ClusterE
   static override summary = 'Show, lift or enforce the rule that keeps a cluster encrypted.';
   static override description =
     'Once a store has had a key, a backup needs a key or "none". Once every store has had one, so does a new store. "lift" ends both ' +
-    'checks, and a later "enforce" starts them again from the keys that the stores have now. The rule needs cluster version 4. See ' +
+    'checks, and a later "enforce" starts them again from the keys that the stores have now. See ' +
     'docs/operations/encryption.md.';
   static override examples = [
     '<%= config.bin %> cluster encryption --cluster 127.0.0.1:20170',
@@ -30,7 +30,6 @@ export default class ClusterEncryption extends InspectingCommand<typeof ClusterE
 
   override async run(): Promise<{ rule: EncryptionRule }> {
     const { ClusterAdmin } = await import('../../library/client/admin/cluster-admin.js');
-    const { CLUSTER_VERSION_OF_PROTOCOL_8 } = await import('../../cluster/rpc/messages/cluster-record.js');
     const admin = ClusterAdmin.fromFlags(this.flags);
     const { action } = this.args;
     const { record } = await (action === undefined
@@ -38,9 +37,6 @@ export default class ClusterEncryption extends InspectingCommand<typeof ClusterE
       : admin.setEncryptionRule(action === 'lift' ? 'lifted' : 'unset'));
     const rule = encryptionRuleOf(record);
     await this.text(TEXTS[rule]);
-    if (record.version < CLUSTER_VERSION_OF_PROTOCOL_8) {
-      this.note(`the rule needs cluster version ${CLUSTER_VERSION_OF_PROTOCOL_8}; run "nokv cluster upgrade"`);
-    }
     return { rule };
   }
 }

@@ -19,7 +19,7 @@ export default class ClusterInfo extends InspectingCommand<typeof ClusterInfo> {
   override async run(): Promise<object> {
     const { ClusterAdmin } = await import('../../library/client/admin/cluster-admin.js');
     const { identityText } = await import('../../cluster/rpc/messages/cluster-record.js');
-    const settings = await ClusterAdmin.fromFlags(this.flags).settings();
+    const settings = await ClusterAdmin.fromFlags(this.flags).settingsOfAnyVersion();
     const { name, record, nodes, pdProblem } = settings;
     const identity = record.identity === 0 ? null : identityText(record.identity);
     await this.text(`cluster id  ${name}`);

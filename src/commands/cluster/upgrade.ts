@@ -5,7 +5,7 @@ export default class ClusterUpgrade extends InspectingCommand<typeof ClusterUpgr
   static override summary = 'Raise the cluster version after all nodes have been upgraded.';
   static override description =
     'The command fails if a store or PD member runs an older release or is unreachable. Afterwards the cluster rejects older ' +
-    'nodes, and older Redis gateways cannot modify collections. This cannot be undone. See docs/operations/upgrading.md.';
+    'nodes. This cannot be undone. For a stopped cluster, use `nokv upgrade`. See docs/operations/upgrading.md.';
   static override examples = [
     '<%= config.bin %> cluster upgrade --cluster 127.0.0.1:20170',
     '<%= config.bin %> cluster upgrade --json',

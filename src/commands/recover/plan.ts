@@ -62,7 +62,7 @@ export default class RecoverPlan extends InspectingCommand<typeof RecoverPlan> {
     };
   }
 
-  async #show({ ranges, lostStores, clusterVersion }: RecoveryPlan): Promise<void> {
+  async #show({ ranges, lostStores }: RecoveryPlan): Promise<void> {
     const empty = ranges.filter(({ source }) => source === null).length;
     if (ranges.length === 0) {
       await this.text('Every region still has its majority, so no write is lost.');
@@ -85,12 +85,6 @@ export default class RecoverPlan extends InspectingCommand<typeof RecoverPlan> {
     if (empty > 0) {
       await this.paragraph(
         `No store that answered has ${empty} of the ranges. If another store survives, add its address to --cluster.`,
-        0,
-      );
-    }
-    if (clusterVersion === 1) {
-      await this.paragraph(
-        'The recovery raises the cluster version to 2, after which no node can go back to an older release.',
         0,
       );
     }

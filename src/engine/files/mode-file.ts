@@ -6,7 +6,7 @@
  *   nokv migrate init is in progress     {"mode":"preparing","cluster_id":"prod","store_id":1,"region_id":1,
  *                                         "peer_id":101}
  *   a store that has never been served   {"mode":"seeded", ...}
- *   a store of a cluster (nokv serve)    {"mode":"cluster","cluster_id":"1f0c...","store_id":1}
+ *   a store of a cluster (nokv serve)    {"mode":"cluster","cluster_id":"1f0c...","store_id":1,"checked_for":4}
  */
 
 import type { Fs } from '../../base/env.js';
@@ -39,6 +39,8 @@ export interface Mode {
   readonly storeId: number | undefined;
   readonly regionId: number | undefined;
   readonly peerId: number | undefined;
+  /** The cluster version that the last start has required of the workdir. It only spares later starts a check. */
+  readonly checkedFor?: number | undefined;
 }
 
 export function hasMode(fs: Pick<Fs, 'join' | 'stat'>, workdir: string): boolean {
@@ -58,7 +60,7 @@ export function hasRaftLog(fs: Pick<Fs, 'join' | 'stat' | 'list'>, workdir: stri
 export function* writeModeSteps(
   fs: Fs,
   workdir: string,
-  { mode, clusterId, storeId, regionId, peerId }: Partial<Mode>,
+  { mode, clusterId, storeId, regionId, peerId, checkedFor }: Partial<Mode>,
 ): SyncSteps {
   const fields = {
     mode,
@@ -66,6 +68,7 @@ export function* writeModeSteps(
     store_id: storeId,
     region_id: regionId,
     peer_id: peerId,
+    checked_for: checkedFor,
   };
   yield* replaceTextSteps(fs, workdir, MODE_NAME, jsonLine(fields));
 }
@@ -94,6 +97,7 @@ export function readMode(fs: Pick<Fs, 'join' | 'stat' | 'readFile'>, workdir: st
     storeId: numberOf('store_id'),
     regionId: numberOf('region_id'),
     peerId: numberOf('peer_id'),
+    checkedFor: numberOf('checked_for'),
   };
 }
 

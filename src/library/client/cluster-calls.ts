@@ -122,16 +122,6 @@ export class ClusterCalls {
     return this.#nodes.record.restore;
   }
 
-  /** The cluster version, as the nodes have last reported it. */
-  get clusterVersion(): number {
-    return this.#nodes.record.version;
-  }
-
-  /** See `RegionCalls.hasClusterVersion2`. */
-  get hasClusterVersion2(): boolean {
-    return this.#regions.hasClusterVersion2;
-  }
-
   /** True if the cluster has several regions. A snapshot that is valid in all of them must then come from PD. */
   get isSplit(): boolean {
     return this.#nodes.routes.isSplit;
@@ -300,7 +290,7 @@ export class ClusterCalls {
 
   /**
    * Commits a write of any number of rows in several log entries (write/large-commit.ts). Returns the `unmet` of a
-   * write's result. Requires cluster version 2.
+   * write's result.
    * @throws (rejects) the errors of `run`
    */
   async writeLarge(write: LargeWrite): Promise<number> {
@@ -317,7 +307,7 @@ export class ClusterCalls {
     return this.#writes.writeBulk(context, call, bytes);
   }
 
-  /** See `reserveRows`. Requires `hasClusterVersion2`. */
+  /** See `reserveRows`. */
   reserve(request: ReserveRequest, endMs: number): Promise<Reserved | undefined> {
     return reserveRows(this.#regions, this.#turnSlots, request, endMs);
   }

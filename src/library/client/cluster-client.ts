@@ -124,8 +124,7 @@ export class ClusterClient {
       read: (name, family, keys, at, contention) => this.#reader.readAt(name, family, keys, at, contention),
       readFirst: (...args) => this.#reader.readFirst(...args),
       begin: (name) => calls.begin(name),
-      // Stores before cluster version 2 may lack the validation, or its check of expiry times.
-      validate: async (context, reads) => (calls.hasClusterVersion2 ? calls.validateReads(context, reads) : undefined),
+      validate: (context, reads) => calls.validateReads(context, reads),
       hold: (reader, { version, regionId }) => {
         if (regionId === 0) calls.timestamps.hold(reader, version);
       },
@@ -273,8 +272,7 @@ export class ClusterClient {
    * @throws NOKV_BUSY if the client or the region is overloaded. Retry after `error.details.backoffMs`.
    * @throws NOKV_NO_SPACE if the disks of a majority of the region's stores are full.
    * @throws NOKV_DENIED if the user may not write the key.
-   * @throws NOKV_REFUSED while a backup is being restored, or if `ifVersion` or `keepExpiry` is used before cluster
-   * version 2.
+   * @throws NOKV_REFUSED while a backup is being restored.
    * @throws NOKV_CLOSED if the client is closed.
    */
   async put(key: Key, value: Value, options: ClusterPutOptions = {}): Promise<void> {
@@ -290,7 +288,6 @@ export class ClusterClient {
    * expiry of the options, and an existing key keeps its expiry. See docs/guides/transactions.md.
    * @throws NOKV_ENCODING if the key holds no number.
    * @throws NOKV_INVALID if the result would exceed ±(2^53 - 1).
-   * @throws NOKV_REFUSED before cluster version 2.
    * @throws the errors of `put`
    */
   add(key: Key, operand: number, options?: AtomicOptions): Promise<number> {
@@ -329,7 +326,6 @@ export class ClusterClient {
    * size is limited. `clear` has no limit, but is atomic only for small ranges.
    * @throws NOKV_INVALID unless `start` sorts before `end`, or if the range has more than 50,000 rows or 4 MiB of keys
    * in one region, or four times as much in all.
-   * @throws NOKV_REFUSED before cluster version 2.
    * @throws the errors of `put`
    */
   async deleteRange(start: Key, end: Key, options: ClusterDeleteRangeOptions = {}): Promise<void> {

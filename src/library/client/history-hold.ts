@@ -64,8 +64,8 @@ export async function holdHistory(env: HoldEnv, calls: ClusterCalls, options: Ho
   // The first region would convert a wall time, but it may be down, or refuse a time that the holder's regions serve.
   const isOwnTime = asOf > 0 && isChecked === false && calls.isSplit;
   const given = isOwnTime ? undefined : await snapshotOf(env, calls, options);
-  // Only the node's clock is needed, so the request asks for no regions if all nodes understand that.
-  const near = calls.hasClusterVersion2 ? { keys: [], count: 0 } : undefined;
+  // Only the node's clock is needed, so the request asks for no regions.
+  const near = { keys: [], count: 0 };
   const { status } = resultOf('status', await calls.run(NAME, { kind: 'status', near }, 0));
   const offsetMs = status.clock?.offsetMs ?? 0;
   // A region checks only the wall times that it converts itself.

@@ -75,15 +75,14 @@ export async function clearParts(
   calls: Calls,
   ranges: readonly RowRange[],
   groups: readonly (readonly RowOperation[])[],
-  mayDeleteRange: boolean,
 ): Promise<void> {
   const isSingle = ranges.length + groups.length <= 1;
-  const fits = !isSingle && mayDeleteRange && groups.length <= STEP.rowsMax && bytesOf(groups.flat()) <= STEP.bytesMax;
+  const fits = !isSingle && groups.length <= STEP.rowsMax && bytesOf(groups.flat()) <= STEP.bytesMax;
   if (fits && (await tryWrite(calls, { operations: groups.flat(), ...withRanges(ranges) }))) return;
   let isFirst = true;
   try {
     for (const range of ranges) {
-      await clearRange(calls, range, mayDeleteRange);
+      await clearRange(calls, range, true);
       isFirst = false;
     }
     for (let at = 0; at < groups.length; isFirst = false) {

@@ -69,7 +69,7 @@ export class ClusterRowWriter {
     const calls = this.#calls;
     const call = { kind: 'write', conditions: [], clears: [whole], operations: [] } as const;
     const send = async (): Promise<Result> => {
-      if (plan === undefined) await clearRange(calls, whole, calls.hasClusterVersion2);
+      if (plan === undefined) await clearRange(calls, whole, true);
       else await this.#clearPlanned(await plan());
       return { kind: 'write', unmet: -1 };
     };
@@ -78,7 +78,7 @@ export class ClusterRowWriter {
 
   #clearPlanned({ ranges, writes }: PlannedClear): Promise<void> {
     const groups = writes.map((group) => group.map((write) => this.#operation(write, []) as RowOperation));
-    return clearParts(this.#calls, ranges, groups, this.#calls.hasClusterVersion2);
+    return clearParts(this.#calls, ranges, groups);
   }
 
   /** Implements `put`, `del`, `deleteRange` and `batch`. `name` says which. */

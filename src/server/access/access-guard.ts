@@ -25,7 +25,7 @@ import { latestTimestampOf, SKEW_MS_MAX } from '../../cluster/raftstore/request-
 import { EXPIRED, found, refused, refusedFor, type Reply } from '../../cluster/raftstore/responses.js';
 import type { AccessCall } from '../../cluster/rpc/messages/access.js';
 import { labelOf, type Request, type Result, type RpcResponse } from '../../cluster/rpc/messages/calls.js';
-import { CLUSTER_VERSION_OF_PROTOCOL_4, type Remote } from '../../cluster/rpc/messages/cluster-record.js';
+import type { Remote } from '../../cluster/rpc/messages/cluster-record.js';
 import { encryptionRuleOf } from '../../cluster/rpc/messages/key-rule.js';
 import type { NodeStatus, RegionStatus } from '../../cluster/rpc/messages/status.js';
 import type { RpcServerOptions } from '../../cluster/rpc/net/server.js';
@@ -48,8 +48,10 @@ const NOT_ISSUED = refused('NOKV_TIMEOUT', 'Cannot use the timestamp: it is ahea
   isRetryable: true,
 });
 
-const NEEDS_UPGRADE = refused('NOKV_REFUSED', 'Cannot store users: the cluster is not upgraded', {
-  hint: 'Update all nodes, and run "nokv cluster upgrade"',
+/** Nodes exchange their users only once they have the same identity. */
+const NO_IDENTITY = refused('NOKV_BUSY', 'Cannot store users: the node does not know the identity of its cluster yet', {
+  hint: 'Start all nodes, then try again',
+  isRetryable: true,
 });
 
 const USERS_UNKNOWN = refused('NOKV_BUSY', 'Cannot read the users: the node has not learned them yet', {
@@ -205,7 +207,7 @@ export class AccessGuard implements AccessControl {
     const { cluster } = this.#opened;
     try {
       if (offer !== undefined) {
-        if (!cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4)) return this.#respond(NEEDS_UPGRADE);
+        if (cluster.record.identity === 0) return this.#respond(NO_IDENTITY);
         await cluster.access.adopt({ revision: decodeCatalog(offer).revision, bytes: offer });
       }
       if (cluster.access.encoded === NO_CATALOG && this.#timer !== undefined) this.#readReplica();
@@ -235,7 +237,7 @@ export class AccessGuard implements AccessControl {
     try {
       const bytes = db.reader.get(FAMILY_REPLICATED_SYSTEM, CATALOG_KEY, 1);
       if (bytes !== undefined) {
-        if (cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4)) cluster.access.learn(peekCatalog(bytes));
+        cluster.access.learn(peekCatalog(bytes));
       } else if (cluster.access.isUnknown && [...regions.peers.values()].some(hasKey)) {
         cluster.access.learn(NO_USERS);
       }

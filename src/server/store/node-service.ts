@@ -17,10 +17,10 @@ import type { Store } from '../../cluster/raftstore/store.js';
 import type { Request, RpcResponse } from '../../cluster/rpc/messages/calls.js';
 import {
   bannedError,
-  BLANK_RECORD,
   checkRemote,
-  mergeRecords,
   type ClusterRecord,
+  isBlank,
+  mergeRecords,
   type RecordHolder,
   type Remote,
 } from '../../cluster/rpc/messages/cluster-record.js';
@@ -130,8 +130,7 @@ export class NodeService implements StoreService, RecordHolder {
 
   /** A store that has data but no identity may belong to another cluster, so it cannot replace a known address yet. */
   onStoreConnected(storeId: number, address: string, caller?: Remote): void {
-    const isUnproven =
-      caller !== undefined && caller.record.identity === 0 && caller.record.revision !== BLANK_RECORD.revision;
+    const isUnproven = caller !== undefined && caller.record.identity === 0 && !isBlank(caller.record);
     if (isUnproven && this.#store.addressBook.addressOf(storeId) !== '') {
       this.#unprovenAddresses.set(storeId, address);
     } else {

@@ -10,7 +10,6 @@ import type { MemberMemory } from '../../cluster/pd/link/pd-members.js';
 import type { OpenedStore } from '../../cluster/raftstore/open-store.js';
 import { PD_MEMBERS_KEY } from '../../cluster/raftstore/region/store-rows.js';
 import { systemPut } from '../../cluster/raftstore/system-rows.js';
-import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../cluster/rpc/messages/cluster-record.js';
 import type { StoreAddress } from '../../cluster/rpc/messages/status.js';
 import { FAMILY_SYSTEM } from '../../engine/key.js';
 
@@ -53,7 +52,8 @@ export class PdMembersRow implements MemberMemory {
 
   save(members: readonly StoreAddress[]): void {
     const { db, cluster } = this.#opened;
-    if (!cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4)) return;
+    // A store without an identity may be connected to the PD of another cluster.
+    if (cluster.record.identity === 0) return;
     const row = this.#encode(members);
     if (row.length === this.#stored.length && equalBytes(row, 0, this.#stored, 0, row.length)) return;
     this.#stored = row;

@@ -18,7 +18,6 @@ import { Sweep } from '../../cluster/raftstore/scrub/sweep.js';
 import type { Store } from '../../cluster/raftstore/store.js';
 import type { DigestCall, DigestResult } from '../../cluster/rpc/messages/admin.js';
 import type { RpcResponse } from '../../cluster/rpc/messages/calls.js';
-import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../cluster/rpc/messages/cluster-record.js';
 import { digestText, type RowTotals, sumOfPages } from '../../engine/digest/row-digest.js';
 import { ROW_FAMILIES } from '../../engine/key.js';
 import type { AdminSession } from '../../library/client/admin/admin-session.js';
@@ -107,14 +106,7 @@ export class ReplicaComparer {
   async #check(regionId: number): Promise<Verdict | undefined> {
     const { env, store } = this.#host;
     const peer = store.regions.peers.get(regionId);
-    // The digests of older releases can differ while a transaction commits.
-    if (
-      peer?.region.state !== 'live' ||
-      store.regions.isFrozen(peer) ||
-      !store.regions.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4)
-    ) {
-      return undefined;
-    }
+    if (peer?.region.state !== 'live' || store.regions.isFrozen(peer)) return undefined;
     const { members, peerId, epochVersion: rangeVersion } = peer.region;
     if (!members.voters.includes(peerId) || this.#sweep.isClosed) return undefined;
     const ring = members.voters.map((id) => peer.storeOf(id)).sort((a, b) => a - b);

@@ -26,12 +26,7 @@ import type { ObjectStore } from '../../base/object-store.js';
 import { unlessAborted } from '../../base/time/aborted.js';
 import { RateLimiter } from '../../base/time/rate-limiter.js';
 import { noncePut } from '../../cluster/raftstore/log-backup/log-marker.js';
-import {
-  CLUSTER_VERSION_OF_PROTOCOL_4,
-  type ClusterRecord,
-  pinnedTo,
-  type RecordHolder,
-} from '../../cluster/rpc/messages/cluster-record.js';
+import { type ClusterRecord, isBlank, pinnedTo, type RecordHolder } from '../../cluster/rpc/messages/cluster-record.js';
 import { sumOfTotals } from '../../engine/digest/backup-digest.js';
 import { newIdentity } from '../../engine/files/unique-identity.js';
 import type { AdminCredentials } from '../../library/client/admin/admin-session.js';
@@ -42,7 +37,7 @@ import { type HistoryHold, holdHistory, isHistoryGone } from '../../library/clie
 import { reachCluster, type ReachedCluster } from '../../library/client/reach-cluster.js';
 import type { Nodes } from '../../library/client/routing/nodes.js';
 import { readUsers } from './backup-users.js';
-import { PlainTargetGuard } from './plain-target-guard.js';
+import { refusePlainTarget } from './plain-target-guard.js';
 import { patiently, readSnapshotTables, type SnapshotTablesOptions, type TableSink } from './snapshot-tables.js';
 import { SnapshotWitness } from './snapshot-witness.js';
 
@@ -108,8 +103,8 @@ export async function connectAndBackUp(
 
 /**
  * Adds a backup to a target, and returns its record. The caller closes the cluster's client and the store.
- * @throws (rejects) NokvError NOKV_REFUSED below cluster version 2 or during a restore, NOKV_HISTORY_GONE if no
- * snapshot stayed readable; TimeoutError; CorruptionError; the errors of `PlainTargetGuard`, `claimTarget` and the
+ * @throws (rejects) NokvError NOKV_REFUSED without an identity or during a restore, NOKV_HISTORY_GONE if no
+ * snapshot stayed readable; TimeoutError; CorruptionError; the errors of `refusePlainTarget`, `claimTarget` and the
  * store; the reason of the signal
  */
 export async function backupCluster(
@@ -122,8 +117,7 @@ export async function backupCluster(
   const asking = (): ReturnType<typeof calls.run> => calls.run('back up', { kind: 'status' }, 0);
   const { clusterId } = resultOf('status', await patiently(env, calls, options, asking)).status;
   checkCluster(nodes.record);
-  const guard = new PlainTargetGuard(env, nodes, store);
-  await patiently(env, calls, options, () => guard.check());
+  refusePlainTarget(env, nodes.record, store);
   const claim = await claimTarget(store, options.signal);
   try {
     await removeUnusedTables(store, claim, options.signal);
@@ -281,11 +275,11 @@ async function removeFolder(env: Env, store: ObjectStore, folder: string): Promi
 }
 
 /** `restoreRevision` is the revision of `restore` before the snapshot was taken. @throws NokvError NOKV_REFUSED */
-function checkCluster({ version, restore }: ClusterRecord, restoreRevision = restore.revision): void {
-  if (version < CLUSTER_VERSION_OF_PROTOCOL_4) {
-    const message = `Cannot back up a cluster of version ${version}: backups need cluster version ${CLUSTER_VERSION_OF_PROTOCOL_4}`;
-    throw new NokvError('NOKV_REFUSED', message, {
-      hint: 'Upgrade nokv on all nodes, and run "nokv cluster upgrade". Until then, use "nokv export --cluster"',
+function checkCluster(record: ClusterRecord, restoreRevision = record.restore.revision): void {
+  const { identity, restore } = record;
+  if (identity === 0 || isBlank(record)) {
+    throw new NokvError('NOKV_REFUSED', 'Cannot back up the cluster: it has no identity yet', {
+      hint: 'Start all its nodes, and try again. Until then, use "nokv export --cluster"',
     });
   }
   if (restore.value === 0 && restore.revision === restoreRevision) return;

@@ -6,10 +6,8 @@ import { TimeoutError } from '../../base/errors.js';
 import { isEmptyRange } from '../../base/key-range.js';
 import { lastTimestampOf } from '../../base/time/timestamp.js';
 import type { Result } from '../../cluster/rpc/messages/calls.js';
-import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../cluster/rpc/messages/cluster-record.js';
 import type { ReadSnapshot, ScanCall } from '../../cluster/rpc/messages/kv.js';
 import { keyRangeOf } from '../../engine/key-range.js';
-import { COLLECTION_FAMILIES } from '../../engine/key.js';
 import type { StoredRow } from '../../engine/read/row.js';
 import type { ReadOptions, RowRange } from '../../engine/requests.js';
 import { type ClusterCalls, resultOf } from '../../library/client/cluster-calls.js';
@@ -72,9 +70,6 @@ export class ClusterRowSnapshot implements RowSnapshot {
       family: familyOf({ columnFamily: range.columnFamily ?? 'default' }),
       limit,
     };
-    // An older cluster has no rows in these families, and its stores may refuse to read them.
-    const isOld = this.#cluster.calls.clusterVersion < CLUSTER_VERSION_OF_PROTOCOL_4;
-    if (isOld && COLLECTION_FAMILIES.includes(plan.family)) return;
     const scan = new ClusterScan(
       (call) => this.#page(call),
       { ...plan, isReverse: false, isKeysOnly: false },

@@ -11,8 +11,8 @@ import type { Env } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
 import {
   BLANK_RECORD,
-  CLUSTER_VERSION_MIN,
   type ClusterRecord,
+  LEGACY_RECORD,
   pinnedTo,
 } from '../../cluster/rpc/messages/cluster-record.js';
 import { PD_REGION } from '../../cluster/rpc/pd-region.js';
@@ -81,8 +81,12 @@ export async function claimPd(env: Env, pd: PdAccess, claimant: Claimant): Promi
   if (claimed !== claimant.record.identity) throw pdIsTaken(pd.addresses, true);
 }
 
-/** True for a workdir that was migrated before clusters had identities. PD recognizes such a store by its peer ids. */
-const predatesIdentities = ({ version }: ClusterRecord): boolean => version === CLUSTER_VERSION_MIN;
+/**
+ * True for a workdir that was migrated before clusters had identities. PD recognizes such a store by its peer ids. The
+ * record for a workdir that is not migrated yet has no identity either, but a later revision.
+ */
+const predatesIdentities = ({ identity, revision }: ClusterRecord): boolean =>
+  identity === 0 && revision <= LEGACY_RECORD.revision;
 
 /** Reports as the claimant's store. The report has no address, so PD does not register that store yet. */
 async function report(

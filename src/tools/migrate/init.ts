@@ -13,12 +13,11 @@ import { runSliced, type SlicedWork } from '../../base/time/sliced-work.js';
 import { TIMESTAMP_MIN, timestampOf } from '../../base/time/timestamp.js';
 import { ClusterState } from '../../cluster/raftstore/cluster/cluster-state.js';
 import { recordPut, storePut } from '../../cluster/raftstore/cluster/initial-metadata.js';
-import { decodeRecordRow, RECORD_KEY } from '../../cluster/raftstore/cluster/record-row.js';
 import { encodeRegionMeta, NONE_REFUSED, type RegionMeta } from '../../cluster/raftstore/region/metadata.js';
 import { decodeStoreRow, KEPT_HISTORY_KEY, regionKey, STORE_KEY } from '../../cluster/raftstore/region/store-rows.js';
 import { clearDirectory } from '../../cluster/raftstore/snapshot/clear-directory.js';
 import { systemDelete, systemPut } from '../../cluster/raftstore/system-rows.js';
-import { type ClusterRecord, LEGACY_RECORD, newClusterRecord } from '../../cluster/rpc/messages/cluster-record.js';
+import { type ClusterRecord, newClusterRecord } from '../../cluster/rpc/messages/cluster-record.js';
 import { migratedAt } from '../../cluster/rpc/messages/restore-state.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import {
@@ -149,20 +148,6 @@ export async function adoptClusterId(env: Env, workdir: string, clusterId: strin
 }
 
 /**
- * Reads the cluster record of a migrated workdir, and changes nothing. @throws ModeError, CorruptionError, FormatError,
- * IoError
- */
-export async function storedRecord(env: Env, workdir: string): Promise<ClusterRecord> {
-  const { db, reader } = await openClusterDb(env, workdir, { readOnly: true });
-  try {
-    const row = reader.get(FAMILY_SYSTEM, RECORD_KEY, 1);
-    return row === undefined ? LEGACY_RECORD : decodeRecordRow(row, workdir).record;
-  } finally {
-    await db.close();
-  }
-}
-
-/**
  * Gives the store row of a preparing workdir the id `clusterId`, but only in place of an id that `migrate init` drew.
  */
 async function replaceDrawnId(env: Env, db: ClusterDb, workdir: string, clusterId: string): Promise<void> {
@@ -251,7 +236,7 @@ function rowsOf(
 ): BatchOperation[] {
   return [
     systemDelete(KEPT_HISTORY_KEY),
-    storePut({ clusterId, storeId, regions: [regionId] }, record.version),
+    storePut({ clusterId, storeId, regions: [regionId] }),
     recordPut({ record, proposal: 0 }),
     systemPut(regionKey(regionId), encodeRegionMeta(region)),
   ];

@@ -15,8 +15,6 @@ export type Guarantee =
   | 'client-order'
   /** A Redis message is delivered only if its transaction has committed, and at most once. */
   | 'messages'
-  /** A cluster uses no call or log entry that its cluster version does not allow. */
-  | 'older-nodes'
   /** A watcher gets every change once and in order. */
   | 'watch'
   /**

@@ -12,11 +12,7 @@ import { keysOf, withKeys } from '../../base/encryption-keys/keys.js';
 import type { Env } from '../../base/env.js';
 import { NokvError, refineHint } from '../../base/errors.js';
 import type { RowRange } from '../../base/key-range.js';
-import {
-  CLUSTER_VERSION_OF_PROTOCOL_4,
-  type ClusterRecord,
-  identityText,
-} from '../../cluster/rpc/messages/cluster-record.js';
+import { type ClusterRecord, identityText } from '../../cluster/rpc/messages/cluster-record.js';
 import type { FoundRow } from '../../cluster/rpc/messages/kv.js';
 import type { Db } from '../../engine/db.js';
 import { openStaged, stagingPath } from '../cluster-backup/restore/staged-backup.js';
@@ -138,7 +134,7 @@ function untrusted(doubt: string): NokvError {
   });
 }
 
-function checkOrigin({ id, kind, record }: ChosenBackup, { identity, version }: ClusterRecord): void {
+function checkOrigin({ id, kind, record }: ChosenBackup, { identity }: ClusterRecord): void {
   if (kind === 'cluster' && record.identity !== identity) {
     const identities = `identity ${identityText(record.identity)}, not ${identityText(identity)}`;
     throw new NokvError(
@@ -149,11 +145,5 @@ function checkOrigin({ id, kind, record }: ChosenBackup, { identity, version }: 
         details: { id },
       },
     );
-  }
-  // The backup may hold Redis layouts that older gateways would misread.
-  if (version < CLUSTER_VERSION_OF_PROTOCOL_4) {
-    throw new NokvError('NOKV_REFUSED', 'Cannot undo from a backup: that needs cluster version 2', {
-      hint: 'Run "nokv cluster upgrade"',
-    });
   }
 }

@@ -32,7 +32,7 @@ import { put } from './two-regions.js';
 export const NOW_MS = SIM_START_MS;
 export const TS = timestampOf(NOW_MS);
 
-const LIMITS = { locks: 1000, step: () => ({ rows: 1000, bytes: 1e6 }) };
+const LIMITS = { locks: 1000, step: { rows: 1000, bytes: 1e6 } };
 
 export const transactionOf = (startTs: number, primary = 'a'): TransactionId => ({
   startTs,

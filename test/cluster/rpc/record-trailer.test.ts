@@ -8,7 +8,7 @@ import { encryptionRuleOf, withEncryptionRule } from '../../../src/cluster/rpc/m
 const PLAIN = newClusterRecord(7);
 const RULED = withEncryptionRule(PLAIN, 'all');
 
-it('the row keeps its format until the cluster version is raised', () => {
+it('the row has room for the rule from cluster version 4 on', () => {
   const records = [{ ...PLAIN, version: 3 }, PLAIN, RULED];
   const rows = records.map((record) => encodeRecordRow({ record, proposal: 5 }));
   expect(rows.map((bytes) => bytes[0])).toEqual([1, 2, 2]);

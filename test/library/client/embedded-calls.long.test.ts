@@ -32,18 +32,6 @@ it('lacks the methods of the embedded database, and gives the reason for its opt
   expect(() => db.begin({ readVersion: 1 } as object)).toThrow(reason);
 });
 
-it('refuses range deletes before cluster version 2, and still clears', async () => {
-  const cluster = await new FakeCluster(1).start();
-  const db = await cluster.connect();
-  await cluster.rpc.settled(fill(db, 'ab'));
-  const refusal = { code: 'NOKV_REFUSED', outcome: 'none' };
-  await expect(cluster.rpc.settled(db.deleteRange('a', 'z'))).rejects.toMatchObject(refusal);
-  const clearing = db.update((txn) => txn.clear());
-  await expect(cluster.rpc.settled(clearing)).rejects.toMatchObject(refusal);
-  await cluster.rpc.settled(db.clear());
-  expect(await cluster.rpc.settled(db.count())).toBe(0);
-});
-
 it.each([[[]], [['n']]])('refuses too large a range delete as a whole, cut at %j', async (cuts) => {
   const world = new SimulatedCluster({ cuts });
   world.world.simulation = new SeedHooks({ clearRowsMax: 3 }, new Prng(1));

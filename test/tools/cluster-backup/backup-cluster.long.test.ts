@@ -228,7 +228,8 @@ describe('backupCluster', () => {
 
     const { record } = cluster.nodes;
     for (const [change, hint] of [
-      [{ version: 1 }, 'nokv cluster upgrade'],
+      [{ identity: 0 }, 'Start all its nodes'],
+      [{ revision: 0 }, 'Start all its nodes'],
       [{ restore: { ...record.restore, value: 7 } }, 'nokv backup restore'],
     ] as const) {
       const changed = { record: { value: { ...record, ...change } } };

@@ -8,8 +8,8 @@ import type { LogFollower } from '../../../src/backup/log/follower.js';
 import { restoreWith } from '../../../src/backup/restore/restore-workdir.js';
 import { openTarget } from '../../../src/backup/target/target.js';
 import type { Env } from '../../../src/base/env.js';
+import { VERSIONS } from '../../../src/base/features.js';
 import type { ObjectStore } from '../../../src/base/object-store.js';
-import { CLUSTER_VERSION_MAX } from '../../../src/cluster/rpc/messages/cluster-record.js';
 import { openDb } from '../../../src/engine/db.js';
 import { familyName } from '../../../src/engine/key.js';
 import type { ClusterClient } from '../../../src/library/client/index.js';
@@ -31,7 +31,7 @@ export class FollowedWorld extends SimulatedCluster {
   override async start(): Promise<this> {
     await super.start();
     const records = () => [...this.nodes.values()].map(({ store }) => store.regions.cluster.record);
-    await this.until(() => records().every(({ version }) => version === CLUSTER_VERSION_MAX));
+    await this.until(() => records().every(({ version }) => version === VERSIONS.cluster.newest));
     return this;
   }
 

@@ -4,7 +4,6 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { NokvError } from '../../../src/base/errors.js';
 import { MIB } from '../../../src/base/limits.js';
 import { Prng } from '../../../src/base/prng.js';
-import { ClusterState } from '../../../src/cluster/raftstore/cluster/cluster-state.js';
 import { NodeClocks } from '../../../src/cluster/raftstore/time/node-clocks.js';
 import type { BulkCall } from '../../../src/cluster/rpc/messages/ingest.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
@@ -19,7 +18,7 @@ import { reachCluster } from '../../../src/library/client/reach-cluster.js';
 import { ingestIntoCluster } from '../../../src/tools/cluster-backup/ingest-into-cluster.js';
 import { SeedHooks } from '../../../src/tools/sim/hooks.js';
 import { inDoubt, intercept, keepSecondaryLock } from '../../library/client/support/intercept.js';
-import { patch, wrapMethod } from '../../support/patch.js';
+import { wrapMethod } from '../../support/patch.js';
 import { FOUR_REGIONS, SimulatedCluster } from '../../support/simulated-cluster.js';
 import { text } from '../../support/utf8.js';
 import { type Row, tableOf } from './plain-tables.js';
@@ -283,8 +282,6 @@ it('refuses tables that a cluster cannot hold, and corrupt ones', async () => {
   await expect(world.send({ ...call, table: table.with(0, 99) })).rejects.toMatchObject({
     code: 'NOKV_INVALID',
   });
-  const undo = patch(ClusterState.prototype, 'allows', () => () => false);
-  await expect(world.send(call).finally(undo)).rejects.toThrow('the cluster is not upgraded');
   await world.settled(world.db.put('c', 'v'));
   expect(await world.rows()).toEqual(['c=v']);
 });

@@ -1,28 +1,12 @@
 /** The rows of an encrypted store reach a plain target only if the user asks for that. */
 
-import { beforeEach, describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { openTarget } from '../../../src/backup/target/target.js';
 import { withKeys } from '../../../src/base/encryption-keys/keys.js';
-import type * as Records from '../../../src/cluster/rpc/messages/cluster-record.js';
-import { Nodes } from '../../../src/library/client/routing/nodes.js';
 import { connectAndBackUp } from '../../../src/tools/cluster-backup/backup-cluster.js';
 import { followCluster } from '../../../src/tools/cluster-backup/follow/follow-cluster.js';
-import { PlainTargetGuard } from '../../../src/tools/cluster-backup/plain-target-guard.js';
 import { SIM_KEY } from '../../../src/tools/sim/world/encryption.js';
 import { credentialsOf, SecuredWorld } from '../../server/access/secured-world.js';
-
-const created = vi.hoisted(() => ({ version: 4 }));
-
-vi.mock('../../../src/cluster/rpc/messages/cluster-record.js', async (original) => {
-  const records = await original<typeof Records>();
-  const newClusterRecord: typeof records.newClusterRecord = (identity) => ({
-    ...records.newClusterRecord(identity),
-    ...created,
-  });
-  return { ...records, newClusterRecord };
-});
-
-beforeEach(() => void (created.version = 4));
 
 const credentials = credentialsOf('backups');
 
@@ -32,7 +16,7 @@ async function startWorld(): Promise<SecuredWorld> {
   // TEST_ENCRYPTION=1 would give a key to every store and client.
   world.world.isEncrypted = false;
   await world.start();
-  await world.until(() => [...world.nodes.values()].every(({ cluster }) => cluster.record.version === created.version));
+  await world.until(() => [...world.nodes.values()].every(({ cluster }) => cluster.record.revision > 0));
   return world.addAccounts({ backups: { read: [''] } });
 }
 
@@ -43,7 +27,7 @@ async function encryptStore(world: SecuredWorld): Promise<void> {
   world.world.isEncrypted = false;
   // An empty store answers clients only after it has learned the name of its cluster.
   await world.until(() => world.nodes.get(3)?.store.regions.store.clusterId === 'c-1');
-  if (created.version === 4) await world.until(() => world.nodes.get(1)?.cluster.record.encryption !== undefined);
+  await world.until(() => world.nodes.get(1)?.cluster.record.encryption !== undefined);
 }
 
 /** The clients get only the address of a plain store. */
@@ -57,14 +41,9 @@ async function clientOf(world: SecuredWorld, keys: object = {}) {
   };
 }
 
-describe.each([3, 4])('a cluster of version %i with an encrypted store', (version) => {
-  const REFUSED = {
-    code: 'NOKV_INVALID',
-    details: { option: 'backupKey', ...(version === 3 && { storeId: 3 }) },
-  };
-  const reasonOf = (storeId: number): string => `${version === 3 ? `store ${storeId}` : 'the cluster'} is encrypted`;
-
-  beforeEach(() => void (created.version = version));
+describe('a cluster with an encrypted store', () => {
+  const REFUSED = { code: 'NOKV_INVALID', details: { option: 'backupKey' } };
+  const REASON = 'the cluster is encrypted';
 
   it('refuses a plain backup and a plain log before it creates the target', async () => {
     const world = await startWorld();
@@ -95,7 +74,7 @@ describe.each([3, 4])('a cluster of version %i with an encrypted store', (versio
     await world.settled(world.startStore(4, { clusterId: '', isJoining: true }));
     world.world.isEncrypted = false;
     await world.settled(world.admin().addPeer({ region: 1, store: 4, addr: world.address(4), wait: 30_000 }));
-    const isHalted = () => String(follower.stats().lastError).includes(reasonOf(4));
+    const isHalted = () => String(follower.stats().lastError).includes(REASON);
     expect(await world.until(isHalted)).toBeLessThan(30_000);
   });
 
@@ -104,7 +83,7 @@ describe.each([3, 4])('a cluster of version %i with an encrypted store', (versio
     const follower = await (await clientOf(world)).follow();
     await world.settled(follower.checkpoint());
     await encryptStore(world);
-    await world.until(() => String(follower.stats().lastError).includes(reasonOf(3)));
+    await world.until(() => String(follower.stats().lastError).includes(REASON));
     const { checkpointMs } = follower.stats();
     await world.pass(10_000);
     expect(follower.stats().checkpointMs).toBe(checkpointMs);
@@ -119,29 +98,5 @@ describe('the cluster record', () => {
     await expect((await clientOf(world)).backUp()).rejects.toThrow('the cluster is encrypted');
     await world.settled(world.admin().setEncryptionRule('lifted'));
     expect(await (await clientOf(world)).backUp()).toMatchObject({ id: 1 });
-  });
-
-  it('is set by the upgrade of the cluster version, on plain stores too', async () => {
-    created.version = 3;
-    const world = await startWorld();
-    await encryptStore(world);
-    await world.until(() => world.nodes.get(3)?.cluster.record.version === 3);
-    await world.pass(30_000);
-    const rules = () => [...world.nodes.values()].map(({ cluster }) => cluster.record.encryption?.value);
-    expect(rules()).toEqual([undefined, undefined, undefined]);
-    await expect(world.settled(world.admin().setEncryptionRule('lifted'))).rejects.toThrow('needs cluster version 4');
-    await world.settled(world.admin().raiseVersion());
-    expect(rules()).toEqual([1, 1, 1]);
-  });
-
-  it('spares a plain backup the statuses of the stores', async () => {
-    const world = await startWorld();
-    const statuses = vi.spyOn(Nodes.prototype, 'statuses');
-    const { env } = await clientOf(world);
-    const { nodes } = await world.reachAs('backups');
-    statuses.mockClear();
-    await new PlainTargetGuard(env, nodes, await openTarget(env, '/backups')).check();
-    expect(statuses).not.toHaveBeenCalled();
-    statuses.mockRestore();
   });
 });

@@ -1,8 +1,9 @@
 /** The claim of a migration on a simulated PD of three members. */
 
 import { expect, it, onTestFinished } from 'vitest';
+import { VERSIONS } from '../../../src/base/features.js';
 import { PdService } from '../../../src/cluster/pd/pd-service.js';
-import { CLUSTER_VERSION_MAX, newClusterRecord } from '../../../src/cluster/rpc/messages/cluster-record.js';
+import { newClusterRecord } from '../../../src/cluster/rpc/messages/cluster-record.js';
 import { pdMemberOf } from '../../../src/cluster/rpc/pd-region.js';
 import { checkClaim, claimPd } from '../../../src/tools/migrate/claim-pd.js';
 import { wrapMethod } from '../../support/patch.js';
@@ -44,8 +45,8 @@ it('a check claims nothing, and refuses a PD that is too old or taken', async ()
     world.settled(
       checkClaim(world.clientEnv(), { addresses: [world.address('pd')] }, { ...newClusterRecord(11), version }),
     );
-  await check(CLUSTER_VERSION_MAX);
-  await expect(check(CLUSTER_VERSION_MAX + 1)).rejects.toThrow('too old');
+  await check(VERSIONS.cluster.newest);
+  await expect(check(VERSIONS.cluster.newest + 1)).rejects.toThrow('too old');
   expect(await world.settled(claim(world, 22))).toBe('granted');
-  await expect(check(CLUSTER_VERSION_MAX)).rejects.toThrow('another migration');
+  await expect(check(VERSIONS.cluster.newest)).rejects.toThrow('another migration');
 });

@@ -50,8 +50,12 @@ const REFUSE_VALID_TIMESTAMPS = edit(
 /** Backups notice no store that has gone back. The other proofs cover only a rollback of all stores. */
 const IGNORE_STORE_RUNS = edit('tools/cluster-backup/store-witness.ts', '!continues(report, known)', 'false');
 
-/** The client gets every commitTs itself, as it does below cluster version 3. */
-const NO_COMMIT_ABOVE = edit('library/client/write/two-phase-commit.ts', 'host.mayCommitAbove() &&', 'false &&');
+/** The client gets every commitTs itself, as it does for a write that needs validation. */
+const NO_COMMIT_ABOVE = edit(
+  'library/client/write/two-phase-commit.ts',
+  'commitsAbove = !needsValidation(write)',
+  'commitsAbove = false',
+);
 
 /** A conflict reaches the caller although an earlier attempt may have committed. */
 const REPORT_CONFLICTS_IN_DOUBT = edit(

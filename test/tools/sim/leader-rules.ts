@@ -129,11 +129,7 @@ export const LEADER_RULES: readonly KnownBug[] = [
   inDrill(
     '7: the general path never reserves a busy key',
     ['progress'],
-    [
-      'library/client/write/contention.ts',
-      'return this.#hasLost && this.#host.calls.hasClusterVersion2;',
-      'return false;',
-    ],
+    ['library/client/write/contention.ts', 'return this.#hasLost;', 'return false;'],
   ),
   inDrill(
     '8: a script may hold the thread of the store',
@@ -150,15 +146,5 @@ export const LEADER_RULES: readonly KnownBug[] = [
     '9: a blocked client is not registered at the leader',
     ['progress'],
     ['redis/waiters/wait-queues.ts', 'line.stopWatch = this.#relay?.watch(row, () => this.#onChange(line));', ''],
-  ),
-  inDrill(
-    '10: gateways and stores ignore the cluster version',
-    ['older-nodes'],
-    [
-      'library/client/routing/region-calls.ts',
-      'hasClusterVersion2(): boolean {\n    return this.#nodes.record.version >= CLUSTER_VERSION_OF_PROTOCOL_4;',
-      'hasClusterVersion2(): boolean {\n    return true;',
-    ],
-    ['cluster/raftstore/request-router.ts', 'return EXECUTION_NEEDS_UPGRADE;', ';'],
   ),
 ];

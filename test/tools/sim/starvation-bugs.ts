@@ -65,9 +65,9 @@ export const STARVATION_BUGS: readonly KnownBug[] = [
     'oracle.untilVisible()',
   ]),
   starves('a Redis script with SCAN conflicts with updates, and then stalls their writers', [
-    'redis/backend/cluster/batch.ts',
-    'this.#host.hasKeySets',
-    'false',
+    'redis/backend/cluster/key-sets.ts',
+    'this.hasExpiries ? undefined : listedAtMs',
+    'undefined',
   ]),
   starves('a Redis script with SCAN stalls all writers after the lock of an update', [
     'cluster/raftstore/mvcc/lock-table.ts',

@@ -6,17 +6,16 @@
 import { assert } from '../../../base/assert.js';
 import type { Log } from '../../../base/env.js';
 import { hasCode, NokvError } from '../../../base/errors.js';
+import { hasFeature, VERSIONS } from '../../../base/features.js';
 import { SerialQueue } from '../../../base/serial-queue.js';
 import type { BatchOperation } from '../../../engine/batch.js';
 import { FAMILY_SYSTEM } from '../../../engine/key.js';
 import type { ClusterDb } from '../../../engine/region/cluster-db.js';
 import {
   BANNED_STORES_MAX,
-  BLANK_RECORD,
-  CLUSTER_VERSION_MAX,
-  CLUSTER_VERSION_OF_PROTOCOL_8,
   type ClusterRecord,
   identityText,
+  isBlank,
   LEGACY_RECORD,
   mergeRecords,
 } from '../../rpc/messages/cluster-record.js';
@@ -82,8 +81,8 @@ export class ClusterState {
 
   /** Notes the restore in the record of another node, before `learn` has stored it. A new workdir believes any node. */
   observeRestore(other: ClusterRecord): void {
-    const { identity, revision, restore } = this.record;
-    const isOurs = identity === 0 ? revision === BLANK_RECORD.revision : identity === other.identity;
+    const { identity, restore } = this.record;
+    const isOurs = identity === 0 ? isBlank(this.record) : identity === other.identity;
     const known = this.isBehindRestore ? (this.#heard?.restore ?? restore) : restore;
     const isLater = laterRestore(known, other.restore) !== known;
     if (isOurs && isLater && !isPdStore(this.#store.storeId)) this.#heard = other;
@@ -92,15 +91,6 @@ export class ClusterState {
   /** The identity that this store proposes for a cluster that has none yet, or 0. */
   get proposal(): number {
     return this.#row.proposal;
-  }
-
-  /**
-   * True if the node may use the formats and calls of this cluster version, such as CLUSTER_VERSION_OF_PROTOCOL_4. The
-   * answer never changes back to false. Other nodes may learn of the version later, but all of them can already read
-   * what it allows.
-   */
-  allows(version: number): boolean {
-    return this.record.version >= version;
   }
 
   /** Runs a change after all earlier ones have ended, so that each builds on what is durable. */
@@ -113,7 +103,7 @@ export class ClusterState {
    * engine commit
    */
   async saveStore(store: StoreRow, rows: readonly BatchOperation[] = []): Promise<void> {
-    await this.#db.db.commit([storePut(store, this.record.version), ...rows], 'disk');
+    await this.#db.db.commit([storePut(store), ...rows], 'disk');
     this.#store = store;
   }
 
@@ -143,7 +133,8 @@ export class ClusterState {
   #mergedWith(other: ClusterRecord): ClusterRecord {
     const record = mergeRecords(this.record, other);
     const hasKey = this.#db.db.parts.env.encryption !== undefined && !isPdStore(this.#store.storeId);
-    const isDue = hasKey && record.version >= CLUSTER_VERSION_OF_PROTOCOL_8 && encryptionRuleOf(record) === 'unset';
+    const isDue =
+      hasKey && hasFeature('cluster', record.version, 'encryptionRule') && encryptionRuleOf(record) === 'unset';
     return isDue ? withEncryptionRule(record, 'backups') : record;
   }
 
@@ -166,10 +157,10 @@ export class ClusterState {
     return this.serialize(() => this.#keepRow({ record: this.record, proposal }));
   }
 
-  /** The store row is rewritten too, because its format follows the cluster version. */
+  /** The store row is rewritten too, because its present format keeps release 0.4, which ignores the record, out. */
   async #keepRow(row: RecordRow): Promise<void> {
     assert(row.record.version >= this.record.version, 'cluster: the version only grows');
-    await this.#db.db.commit([storePut(this.#store, row.record.version), recordPut(row)], 'disk');
+    await this.#db.db.commit([storePut(this.#store), recordPut(row)], 'disk');
     this.#row = row;
   }
 }
@@ -184,8 +175,9 @@ export function checkMergeable(own: ClusterRecord, other: ClusterRecord): void {
     const message = `Cannot change the cluster record: a cluster can ban at most ${BANNED_STORES_MAX} stores`;
     throw new NokvError('NOKV_REFUSED', message, { hint: 'Restore a backup into a new cluster' });
   }
-  if (other.version > CLUSTER_VERSION_MAX) {
-    const message = `Cannot take part in cluster version ${other.version}: this build supports up to ${CLUSTER_VERSION_MAX}`;
+  const { newest } = VERSIONS.cluster;
+  if (other.version > newest) {
+    const message = `Cannot take part in cluster version ${other.version}: this build supports up to ${newest}`;
     throw new NokvError('NOKV_REFUSED', message, { hint: 'Upgrade nokv on this node' });
   }
 }

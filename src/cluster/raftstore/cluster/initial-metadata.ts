@@ -3,7 +3,7 @@
 import { drawPeerId } from '../../../base/cluster-ids.js';
 import type { BatchOperation } from '../../../engine/batch.js';
 import { ConfState } from '../../../raft/core/index.js';
-import { BLANK_RECORD, CLUSTER_VERSION_MIN } from '../../rpc/messages/cluster-record.js';
+import { BLANK_RECORD } from '../../rpc/messages/cluster-record.js';
 import type { IdSet } from '../region/bootstrap-agreement.js';
 import type { InitialRegion } from '../region/initial-regions.js';
 import { encodeRegionMeta, NONE_REFUSED, type RegionMeta, type RegionDependency } from '../region/metadata.js';
@@ -23,11 +23,10 @@ export function initialRows(store: StoreRow, random: { u32(): number }, isJoinin
     const peerId = drawPeerId(random);
     return regionPut(isJoining ? waitingRegion(regionId, peerId, 0) : emptyRegion(regionId, peerId, new Map()));
   });
-  return [storePut(store, BLANK_RECORD.version), recordPut({ record: BLANK_RECORD, proposal: 0 }), ...rows];
+  return [storePut(store), recordPut({ record: BLANK_RECORD, proposal: 0 }), ...rows];
 }
 
-export const storePut = (store: StoreRow, clusterVersion: number): BatchOperation =>
-  systemPut(STORE_KEY, encodeStoreRow(store, clusterVersion > CLUSTER_VERSION_MIN));
+export const storePut = (store: StoreRow): BatchOperation => systemPut(STORE_KEY, encodeStoreRow(store));
 
 export const recordPut = (row: RecordRow): BatchOperation => systemPut(RECORD_KEY, encodeRecordRow(row));
 

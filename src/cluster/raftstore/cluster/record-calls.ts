@@ -2,22 +2,17 @@
 
 import { type EncodedCatalog, NO_CATALOG, NO_USERS } from '../../../base/auth/catalog-codec.js';
 import type { Clock } from '../../../base/env.js';
+import { VERSIONS } from '../../../base/features.js';
 import { PACKAGE_VERSION } from '../../../base/version.js';
 import type { RpcResponse } from '../../rpc/messages/calls.js';
-import {
-  BLANK_RECORD,
-  checkRemote,
-  CLUSTER_VERSION_MAX,
-  type RecordCall,
-  type Remote,
-} from '../../rpc/messages/cluster-record.js';
+import { checkRemote, isBlank, type RecordCall, type Remote } from '../../rpc/messages/cluster-record.js';
 import { found, refused, refusedFor, type Reply } from '../responses.js';
 import { checkMergeable, type ClusterState } from './cluster-state.js';
 
 const NO_IDENTITY = refused(
   'NOKV_BUSY',
   'Cannot change the cluster record: the node does not know the identity of its cluster yet',
-  { hint: 'Upgrade and start all nodes, then try again', isRetryable: true },
+  { hint: 'Start all nodes, then try again', isRetryable: true },
 );
 
 /**
@@ -43,15 +38,14 @@ export function hasCatalog(remote: Remote): remote is Remote & { catalog: Encode
 }
 
 /**
- * A node's answer that there are no users counts only if that node has heard from its cluster. A node that has missed
- * the upgrade which allows users is no witness either.
+ * A node's answer that there are no users counts only if that node has heard from its cluster, because a node without a
+ * secret gives this answer on a new disk too.
  */
 function provesNoUsers({ access, record: own }: ClusterState, { catalog, record }: Remote): boolean {
   if (!access.isRequired || catalog === undefined || catalog === NO_CATALOG) return false;
-  const isInformed = record.revision !== BLANK_RECORD.revision && record.version >= own.version;
   // Borrowed users give way only to an answer from the cluster that the node has joined.
   const isBorrowing = access.enforced.revision > 0 && own.identity === 0;
-  return catalog.revision === 0 && isInformed && !isBorrowing;
+  return catalog.revision === 0 && !isBlank(record) && !isBorrowing;
 }
 
 /** Answers a `record` call. Never rejects. */
@@ -68,7 +62,7 @@ async function replyTo(cluster: ClusterState, { merge }: RecordCall): Promise<Re
   return found({
     kind: 'record',
     record: cluster.record,
-    versionMax: CLUSTER_VERSION_MAX,
+    versionMax: VERSIONS.cluster.newest,
     nokvVersion: PACKAGE_VERSION,
   });
 }

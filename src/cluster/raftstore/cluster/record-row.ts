@@ -1,29 +1,19 @@
-/**
- * A node's copy of the cluster record, as a row of the system family (docs/internals/formats/cluster-rows.md). Builds
- * of protocol version 3 never read this row, so a node can go back to one of them while the cluster version is 1.
- */
+/** A node's copy of the cluster record, as a row of the system family (docs/internals/formats/cluster-rows.md). */
 
 import { ByteReader } from '../../../base/bytes/byte-reader.js';
 import { ByteWriter } from '../../../base/bytes/byte-writer.js';
 import { checkRowFormat } from '../../../base/bytes/format-byte.js';
 import { int, struct } from '../../../base/bytes/schema.js';
 import { CorruptionError } from '../../../base/errors.js';
-import {
-  CLUSTER_RECORD,
-  CLUSTER_VERSION_MAX,
-  CLUSTER_VERSION_OF_PROTOCOL_8,
-  type ClusterRecord,
-  ENCRYPTION,
-} from '../../rpc/messages/cluster-record.js';
+import { hasFeature, VERSIONS } from '../../../base/features.js';
+import { CLUSTER_RECORD, type ClusterRecord, ENCRYPTION } from '../../rpc/messages/cluster-record.js';
 
 export const RECORD_KEY = new TextEncoder().encode('cluster/record');
 
-const FORMAT = 1;
-/**
- * The row may end with the encryption rule. Older releases would take that for corruption, so the format makes them
- * refuse the row.
- */
-const FORMAT_WITH_TRAILER = 2;
+/** The format of a record that cannot have an encryption rule, such as a blank one. */
+const FORMAT_WITHOUT_TRAILER = 1;
+/** The row may end with the encryption rule. */
+const FORMAT = 2;
 
 export interface RecordRow {
   readonly record: ClusterRecord;
@@ -35,10 +25,9 @@ const ROW = struct<RecordRow>({ record: CLUSTER_RECORD, proposal: int });
 
 export function encodeRecordRow(row: RecordRow): Uint8Array {
   const writer = new ByteWriter(64);
-  const hasTrailer = row.record.version >= CLUSTER_VERSION_OF_PROTOCOL_8;
-  writer.u8(hasTrailer ? FORMAT_WITH_TRAILER : FORMAT);
+  writer.u8(hasFeature('cluster', row.record.version, 'encryptionRule') ? FORMAT : FORMAT_WITHOUT_TRAILER);
   ROW.write(writer, row);
-  if (hasTrailer && row.record.encryption !== undefined) ENCRYPTION.write(writer, row.record.encryption);
+  if (row.record.encryption !== undefined) ENCRYPTION.write(writer, row.record.encryption);
   return writer.copy();
 }
 
@@ -49,14 +38,15 @@ export function encodeRecordRow(row: RecordRow): Uint8Array {
 export function decodeRecordRow(bytes: Uint8Array, file: string): RecordRow {
   const reader = new ByteReader(bytes, 0, bytes.length);
   const format = reader.u8();
-  if (format !== FORMAT) checkRowFormat(format, FORMAT_WITH_TRAILER, file);
+  if (format !== FORMAT_WITHOUT_TRAILER) checkRowFormat(format, FORMAT, file);
   const { record, proposal } = ROW.read(reader);
-  const mayHaveRule = format !== FORMAT && record.version >= CLUSTER_VERSION_OF_PROTOCOL_8;
+  const mayHaveRule = format === FORMAT && hasFeature('cluster', record.version, 'encryptionRule');
   const rule = mayHaveRule && !reader.isDone && { encryption: ENCRYPTION.read(reader) };
   const row = { record: { ...rule, ...record }, proposal };
   if (!reader.isDone) {
     throw new CorruptionError('cluster record does not decode', { file, offset: 0 });
   }
-  checkRowFormat(Math.max(row.record.version, CLUSTER_VERSION_MAX), CLUSTER_VERSION_MAX, file);
+  const { newest } = VERSIONS.cluster;
+  checkRowFormat(Math.max(row.record.version, newest), newest, file);
   return row;
 }

@@ -15,8 +15,6 @@ import type { PageLimits } from '../../../engine/read/digest-walk.js';
 import { digestEmptyKey, REDIS_EMPTY_KEY } from '../../../engine/read/empty-key.js';
 import type { ClusterDb } from '../../../engine/region/cluster-db.js';
 import type { DigestCall } from '../../rpc/messages/admin.js';
-import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../rpc/messages/cluster-record.js';
-import type { ClusterState } from '../cluster/cluster-state.js';
 import { familyNameOf } from '../mvcc/region-reader.js';
 import type { Peer } from '../peer.js';
 import type { RegionMeta } from '../region/metadata.js';
@@ -27,7 +25,6 @@ const PAGE: PageLimits = { ms: 5, steps: 16 };
 export interface DigestHost {
   readonly clock: Clock;
   readonly db: ClusterDb;
-  readonly cluster: Pick<ClusterState, 'allows'>;
 }
 
 /**
@@ -69,7 +66,7 @@ export function digestPage(
   }
 }
 
-function readPage({ clock, db, cluster }: DigestHost, region: RegionMeta, call: DigestCall) {
+function readPage({ clock, db }: DigestHost, region: RegionMeta, call: DigestCall) {
   const { family, rowsMax, at } = call;
   const [start, end] = [call.start ?? region.start, call.end ?? region.end];
   const range = {
@@ -79,18 +76,9 @@ function readPage({ clock, db, cluster }: DigestHost, region: RegionMeta, call: 
   };
   const { totals, next } = db.reader.digest(range, at.timeMs).readPage(clock, PAGE, rowsMax);
   const isFirstPage = call.start === undefined && family === FAMILY_DEFAULT;
-  if (!isFirstPage || !countsEmptyKey(cluster, region)) return { totals, next };
+  // The empty Redis key counts in the region that stores it, because the stores of any other region may lack it or lag.
+  if (!isFirstPage || !containsKey(region, REDIS_EMPTY_KEY)) return { totals, next };
   return { totals: sumOf(totals, digestEmptyKey(db.reader, at.timeMs, at.version)), next };
-}
-
-/**
- * The empty Redis key counts in the region that stores it, because the stores of any other region may lack it or lag.
- * Older releases count it in the first region, and all replicas must follow one rule, so theirs holds until the upgrade
- * has finished.
- */
-function countsEmptyKey(cluster: DigestHost['cluster'], region: RegionMeta): boolean {
-  if (!cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4)) return region.start === undefined;
-  return containsKey(region, REDIS_EMPTY_KEY);
 }
 
 function snapshotTooOld(safePoint: number): NokvError {

@@ -14,7 +14,7 @@
  * without it waits to be added (join.ts). Every step is durable before the store tells others about it.
  */
 
-import type { Env, Log } from '../../../base/env.js';
+import type { Log } from '../../../base/env.js';
 import { hasCode, NokvError } from '../../../base/errors.js';
 import type { RaftLogStore } from '../../../raft/log/raft-log-store.js';
 import { newClusterRecord } from '../../rpc/messages/cluster-record.js';
@@ -36,7 +36,6 @@ const DISK_LOST_HINT = 'Use another node until the leader of the region has repl
 const START_HINT = 'A new cluster starts only when all of its nodes are running; after that, a majority is enough';
 
 export interface BootstrapHost {
-  readonly env: Pick<Env, 'simulation'>;
   readonly log: Log;
   readonly raftLog: RaftLogStore;
   readonly regions: Regions;
@@ -233,11 +232,9 @@ export class Bootstrap {
    * same record.
    */
   async #persist(region: RegionMeta): Promise<void> {
-    const { env, regions, foundingRegion } = this.#host;
+    const { regions, foundingRegion } = this.#host;
     if (region.state === 'live' && region.regionId === foundingRegion) {
-      const record = newClusterRecord(identityOfFirstPeers(region.stores.keys()));
-      const version = env.simulation?.knob('firstClusterVersion', record.version) ?? record.version;
-      await regions.cluster.merge({ ...record, version });
+      await regions.cluster.merge(newClusterRecord(identityOfFirstPeers(region.stores.keys())));
     }
     await regions.saveMetadata(region);
   }

@@ -1,6 +1,6 @@
 /**
- * Finds the identity for a store that has replicas but no identity: a store of an upgraded cluster, or one that joined
- * late.
+ * Finds the identity for a store that has replicas but no identity: a store of a cluster that release 0.4 has
+ * created, or one that joined late.
  *
  * Such a store must not believe just any node, because a wrong address may lead to another cluster. It asks the other
  * members of its regions, and accepts only messages that name the random peer id of its own replica. If no member knows
@@ -9,7 +9,8 @@
 
 import type { Env, Timer } from '../../../base/env.js';
 import { hasCode } from '../../../base/errors.js';
-import { LEGACY_RECORD } from '../../rpc/messages/cluster-record.js';
+import { VERSIONS } from '../../../base/features.js';
+import { BLANK_RECORD, LEGACY_RECORD } from '../../rpc/messages/cluster-record.js';
 import type { IdentityMessage } from '../../rpc/messages/peer.js';
 import type { Transport } from '../../rpc/services.js';
 import type { ClusterState } from '../cluster/cluster-state.js';
@@ -47,7 +48,8 @@ export class IdentitySearch {
     if (own !== 0) {
       if (!isDecided) this.#send(region, from, own, true);
     } else if (isDecided) {
-      this.#cluster.learn({ ...LEGACY_RECORD, identity });
+      // The rest of the record arrives over the connections, once both ends have the same identity.
+      this.#cluster.learn({ ...BLANK_RECORD, identity });
     } else if (region.start === undefined) {
       this.#proposals.set(from, identity);
     }
@@ -93,7 +95,7 @@ export class IdentitySearch {
     if (step.kind === 'wait') return;
     const { identity } = step;
     if (step.kind === 'propose') await this.#cluster.propose(identity);
-    else await this.#cluster.merge({ ...LEGACY_RECORD, identity });
+    else await this.#cluster.merge({ ...LEGACY_RECORD, identity, version: VERSIONS.cluster.oldest });
   }
 
   #send(region: RegionMeta, to: number, identity: number, isDecided: boolean): void {

@@ -12,7 +12,7 @@ import { NokvError } from '../../../base/errors.js';
 import { containsRange, gapsBetween, overlaps } from '../../../base/key-range.js';
 import type { ClusterDb } from '../../../engine/region/cluster-db.js';
 import type { RaftLogStore } from '../../../raft/log/raft-log-store.js';
-import { CLUSTER_VERSION_OF_PROTOCOL_4, LEGACY_RECORD } from '../../rpc/messages/cluster-record.js';
+import { BLANK_RECORD } from '../../rpc/messages/cluster-record.js';
 import type {
   RebuildStep,
   RebuiltRegion,
@@ -107,11 +107,10 @@ export class Recovery {
     }
     if (call.step === 'identify') {
       // A store without rows may be about to create a new cluster, which has an identity of its own.
-      if (this.#livePeers().length > 0) await cluster.merge({ ...LEGACY_RECORD, identity: call.identity });
+      if (this.#livePeers().length > 0) await cluster.merge({ ...BLANK_RECORD, identity: call.identity });
       return {};
     }
-    // The command raises the cluster version together with the ban.
-    if (cluster.record.bannedStores.length === 0 || !cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4)) {
+    if (cluster.record.bannedStores.length === 0) {
       throw new NokvError('NOKV_REFUSED', 'Cannot recover: no store has been banned');
     }
     if (call.step === 'freeze') await this.#freeze(call.peerIds);

@@ -26,10 +26,10 @@ const FORMAT = 1;
 const KIND_ROWS = 1;
 const KIND_SPLIT = 2;
 const KIND_MERGE = 3;
-/** The entry ingests a table, or a value from its pieces. Both kinds need cluster version 2. */
+/** The entry ingests a table, or a value from its pieces. */
 const KIND_TABLE = 4;
 const KIND_VALUE = 5;
-/** Like KIND_ROWS, but each request id is followed by an optional output. It needs cluster version 2. */
+/** Like KIND_ROWS, but each request id is followed by an optional output. */
 const KIND_OUTPUTS = 6;
 const KIND_MAX = KIND_OUTPUTS;
 /** The position in this list is the step's code in an entry. */
@@ -37,10 +37,7 @@ const MERGE_STEPS: readonly MergeStep['kind'][] = ['prepare', 'commit', 'rollbac
 /** This flag in the kind of an operation says that the operation has its own version, instead of the entry's. */
 const OWN_VERSION = 0x80;
 
-/**
- * This `unmet` records that an atomic operation was refused. No write has so many conditions. It needs cluster
- * version 3.
- */
+/** This `unmet` records that an atomic operation was refused. No write has so many conditions. */
 export const UNMET_UPDATE = 2 ** 30;
 
 /**

@@ -23,7 +23,7 @@ export const PD_MEMBERS_KEY = utf8.encode('cluster/pd-members');
  * The node's copy of the users and roles. Exists once a node with a secret has learned them, or that there are none.
  */
 export const CATALOG_COPY_KEY = utf8.encode('cluster/access');
-/** The floor under the safe points of all replicas (txn/safe-point-floor.ts). Exists only from cluster version 2 on. */
+/** The floor under the safe points of all replicas (txn/safe-point-floor.ts). */
 export const SAFE_POINT_KEY = utf8.encode('cluster/safe-point');
 
 /** Exists in a standalone database that was rolled back from a replica whose region still kept all history. */
@@ -34,11 +34,8 @@ export function regionKey(regionId: number): Uint8Array {
 }
 
 const FORMAT = 1;
-/**
- * The store row once the cluster version is raised. Its fields are the same; the number makes older builds refuse the
- * workdir.
- */
-const UPGRADED_FORMAT = 2;
+/** The format of the store row. Its fields are those of format 1; the number makes release 0.4 refuse the workdir. */
+const STORE_FORMAT = 2;
 
 export interface StoreRow {
   /** The cluster's name, as in the topology file. */
@@ -48,9 +45,9 @@ export interface StoreRow {
   readonly regions: readonly number[];
 }
 
-export function encodeStoreRow({ clusterId, storeId, regions }: StoreRow, isUpgraded = false): Uint8Array {
+export function encodeStoreRow({ clusterId, storeId, regions }: StoreRow): Uint8Array {
   const writer = new ByteWriter();
-  writer.u8(isUpgraded ? UPGRADED_FORMAT : FORMAT);
+  writer.u8(STORE_FORMAT);
   writer.sized(utf8.encode(clusterId));
   writer.varint(storeId);
   writer.varint(regions.length);
@@ -62,7 +59,7 @@ export function encodeStoreRow({ clusterId, storeId, regions }: StoreRow, isUpgr
 export function decodeStoreRow(bytes: Uint8Array, file: string): StoreRow {
   const reader = new ByteReader(bytes, 0, bytes.length);
   const format = reader.u8();
-  if (format !== FORMAT) checkRowFormat(format, UPGRADED_FORMAT, file);
+  if (format !== FORMAT) checkRowFormat(format, STORE_FORMAT, file);
   const clusterId = new TextDecoder().decode(reader.sized());
   const storeId = reader.read();
   const regions: number[] = [];

@@ -23,7 +23,6 @@ import { encodedRangeOf } from '../../../engine/region/lost-ranges.js';
 import type { Loss, QuarantinedFile } from '../../../engine/region/salvager.js';
 import { Message, MSG_SNAP } from '../../../raft/core/index.js';
 import type { Failure } from '../../rpc/messages/calls.js';
-import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../rpc/messages/cluster-record.js';
 import type { RepairMessage } from '../../rpc/messages/peer.js';
 import type { Transport } from '../../rpc/services.js';
 import type { Peer } from '../peer.js';
@@ -97,11 +96,10 @@ export class Repair {
     const region = regions.peers.get(regionId)?.region;
     if (region?.state !== 'live' || db.lost.errorIn(region) !== undefined) return;
     const error = new CorruptionError(reason, { file: db.db.workdir, offset: 0 });
-    const isStored = regions.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4);
-    db.lost.add([encodedRangeOf(region)], error, isStored);
+    db.lost.add([encodedRangeOf(region)], error, true);
     // If the write fails, the range is still repaired unless the store restarts first. The next comparison then finds
     // it again.
-    if (isStored) db.lost.save().catch(() => undefined);
+    db.lost.save().catch(() => undefined);
     this.#refresh();
   }
 
@@ -259,10 +257,6 @@ export class Repair {
 
   /** Returns why no snapshot can replace the unreadable rows in these ranges, or '' if one may. */
   #obstacleTo(lost: readonly EncodedRange[]): string {
-    // An older release would not know of the lost ranges, and would serve the incomplete rows.
-    if (!this.#host.regions.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4)) {
-      return `the cluster version is below ${CLUSTER_VERSION_OF_PROTOCOL_4}`;
-    }
     const alone = this.#livePeers().find(({ region }) => {
       if (region.members.voters.some((id) => id !== region.peerId)) return false;
       return lost.some((range) => rangesMeet(range, encodedRangeOf(region)));

@@ -11,10 +11,7 @@ import { decodeRegionMeta, encodeRegionMeta, type RegionMeta } from '../region/m
 export interface SnapshotTicket {
   readonly ticket: number;
   readonly region: RegionMeta;
-  /**
-   * The snapshot may lack the history below this version (txn/safe-point-floor.ts). It is always 0 below cluster
-   * version 2.
-   */
+  /** The snapshot may lack the history below this version (txn/safe-point-floor.ts). */
   readonly floor: number;
 }
 

@@ -155,7 +155,7 @@ function readResolutions(
   commitTs: number,
   mayBeRepeated: boolean,
 ): Resolutions {
-  const step = context.limits.step();
+  const { step } = context.limits;
   const list: Resolution[] = [];
   let bytes = 0;
   for (const lock of locksInOrder(context, startTs)) {

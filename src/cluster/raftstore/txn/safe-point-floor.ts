@@ -20,7 +20,8 @@
  * The end of a restore is a floor too, for all regions. So no replica shows a state from before it, not even one that
  * lags.
  *
- * The floor is a new row, so it stays 0 below cluster version 2, and all regions then propose the safe point.
+ * A store without an identity may be connected to the PD of another cluster, so it stores no floor. All its regions
+ * then propose the safe point.
  */
 
 import type { Env } from '../../../base/env.js';
@@ -28,7 +29,6 @@ import { NokvError } from '../../../base/errors.js';
 import { KIND_PUT } from '../../../engine/entry.js';
 import { FAMILY_SYSTEM } from '../../../engine/key.js';
 import type { ClusterDb } from '../../../engine/region/cluster-db.js';
-import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../rpc/messages/cluster-record.js';
 import { defaultHistoryMs, HISTORY_MS } from '../../rpc/messages/history-window.js';
 import type { HibernateMessage } from '../../rpc/messages/peer.js';
 import type { ClusterState } from '../cluster/cluster-state.js';
@@ -48,7 +48,7 @@ const WAKES_PER_SECOND = 250;
 export interface SafePointFloorHost {
   readonly env: Pick<Env, 'clock' | 'log' | 'simulation'>;
   readonly db: ClusterDb;
-  readonly cluster: Pick<ClusterState, 'allows' | 'restore'>;
+  readonly cluster: Pick<ClusterState, 'record' | 'restore'>;
 }
 
 /** The part of a peer that the floor reads. */
@@ -119,7 +119,7 @@ export class SafePointFloor {
     const { env, cluster } = this.#host;
     const nowMs = env.clock.monotonicMs();
     if (nowMs >= this.#wakes.untilMs) this.#wakes = { left: WAKES_PER_SECOND, untilMs: nowMs + 1000 };
-    if (!cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4)) {
+    if (cluster.record.identity === 0) {
       this.#required = safePoint;
       return;
     }

@@ -13,12 +13,10 @@ import { FAMILY_ELEMENTS } from '../../../engine/key.js';
 import type { ClusterDb } from '../../../engine/region/cluster-db.js';
 import { reservedConflict } from '../../../engine/shown-key.js';
 import type { Call, RequestId, Result } from '../../rpc/messages/calls.js';
-import { CLUSTER_VERSION_OF_PROTOCOL_5 } from '../../rpc/messages/cluster-record.js';
 import { type ExecuteCall, STORED_OUTPUT_BYTES_MAX } from '../../rpc/messages/execute.js';
 import { type BulkCall, isBulkCall, rangeOfBulkCall } from '../../rpc/messages/ingest.js';
 import { hasAtomicOperation, type WriteCall } from '../../rpc/messages/kv.js';
 import type { PrewriteCall, ReserveCall, ResolveCall, RowKey } from '../../rpc/messages/txn.js';
-import type { ClusterState } from '../cluster/cluster-state.js';
 import type { ExecutionHost } from '../execute/call-rows.js';
 import { holderOfLocks, LOCK_WAIT_MS, type Reservations, rowsOf } from '../execute/reservations.js';
 import { addAll, rowSetOf, spanOf } from '../execute/row-set.js';
@@ -75,7 +73,6 @@ export interface EvaluatorHost {
   readonly db: ClusterDb;
   readonly simulation: SimulationHooks | undefined;
   readonly space: DiskSpace;
-  readonly cluster: Pick<ClusterState, 'allows'>;
 }
 
 /**
@@ -178,11 +175,8 @@ export class RequestEvaluator {
       return undefined;
     }
     // This refusal reports a value that may be uncommitted, or stale on a deposed leader. The commit of the entry
-    // confirms it. The entry also records the refusal, so that the write's successors can pass. An older leader would
-    // take that record for a success.
-    if (request.call.kind === 'write' && this.#host.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_5)) {
-      return this.#waiterOf(write, draft, UNMET_UPDATE, reply);
-    }
+    // confirms it. The entry also records the refusal, so that the write's successors can pass.
+    if (request.call.kind === 'write') return this.#waiterOf(write, draft, UNMET_UPDATE, reply);
     return { client: 0, number: 0, unmet: -1, untilMs, reply, resolve };
   }
 

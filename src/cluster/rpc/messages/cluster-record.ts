@@ -7,24 +7,14 @@
 import type { EncodedCatalog } from '../../../base/auth/catalog-codec.js';
 import { checked, int, list, oneOf, struct } from '../../../base/bytes/schema.js';
 import { NokvError } from '../../../base/errors.js';
-import { hasFeature } from '../../../base/features.js';
+import { hasFeature, VERSIONS } from '../../../base/features.js';
 import type { FieldReader } from './field-reader.js';
 import { ENCRYPTION_RULES } from './key-rule.js';
 import { laterRestore, NO_RESTORE, RESTORE_STATE, type RestoreState } from './restore-state.js';
 import { positionalField, Trailer } from './trailer.js';
 
-/** The version of a cluster that was created before cluster versions existed. It admits nodes of protocol version 3. */
-export const CLUSTER_VERSION_MIN = 1;
-/** From this cluster version on, every store and PD member speaks protocol version 4. */
-export const CLUSTER_VERSION_OF_PROTOCOL_4 = 2;
-/** From this cluster version on, every store and PD member speaks protocol version 5. */
-export const CLUSTER_VERSION_OF_PROTOCOL_5 = 3;
-/**
- * From this cluster version on, every store and PD member speaks protocol version 8, and stores the encryption rule.
- */
-export const CLUSTER_VERSION_OF_PROTOCOL_8 = 4;
-/** The newest cluster version that this build supports. New clusters start with it. */
-export const CLUSTER_VERSION_MAX = 4;
+/** The lowest version that a record can have. Release 0.4 has no cluster versions, and its clusters count as this one. */
+const FIRST_VERSION = 1;
 
 /** In the order of their numbers on the wire and on disk. */
 export const ISOLATIONS = ['snapshot', 'serializable'] as const;
@@ -59,16 +49,17 @@ export interface ClusterRecord {
   readonly restore: RestoreState;
   /** The ids of the stores that a recovery has banned, in ascending order. The list only grows. */
   readonly bannedStores: readonly number[];
-  /**
-   * The index of the encryption rule (key-rule.ts). It is absent until a rule is set, which needs cluster version 4.
-   */
+  /** The index of the encryption rule (key-rule.ts). It is absent until a rule is set. */
   readonly encryption?: Setting;
 }
 
-/** The record of a new workdir that has not heard from its cluster yet. */
+/**
+ * The record of a new workdir that has not heard from its cluster yet. It has the lowest version, because a merge
+ * spreads the highest one: an empty store that joins would otherwise raise the version of its cluster.
+ */
 export const BLANK_RECORD: ClusterRecord = {
   identity: 0,
-  version: CLUSTER_VERSION_MIN,
+  version: FIRST_VERSION,
   isolation: 'serializable',
   revision: 0,
   history: UNSET,
@@ -77,14 +68,26 @@ export const BLANK_RECORD: ClusterRecord = {
   bannedStores: [],
 };
 
-/** Stands for the record of a workdir that has none. */
+/** Stands for the record of a workdir of release 0.4, which has none. It keeps that release's default isolation. */
 export const LEGACY_RECORD: ClusterRecord = { ...BLANK_RECORD, isolation: 'snapshot', revision: 1 };
 
 /** The record of a cluster that is created or migrated by this build. */
 export function newClusterRecord(identity: number): ClusterRecord {
   const revision = LEGACY_RECORD.revision + 1;
-  return { ...BLANK_RECORD, identity, version: CLUSTER_VERSION_MAX, revision };
+  return { ...BLANK_RECORD, identity, version: VERSIONS.cluster.newest, revision };
 }
+
+/** True until a node has received the record of its cluster. It may already know the identity, but not the version. */
+export const isBlank = ({ revision }: ClusterRecord): boolean => revision === BLANK_RECORD.revision;
+
+/** True for the record of a cluster whose version is too low for this build to take part in it. */
+export const isOutdated = (record: ClusterRecord): boolean =>
+  !isBlank(record) && record.version < VERSIONS.cluster.oldest;
+
+/** Names the two ways to raise the version of a cluster whose record is outdated. */
+export const UPGRADE_HINT =
+  'Run "nokv cluster upgrade" while all nodes run release 0.10.0. Or stop all stores and PD members, and run ' +
+  '"nokv upgrade --workdir DIR" for each. See docs/operations/upgrading.md';
 
 /** The other end of a connection. */
 export interface Remote {
@@ -153,8 +156,16 @@ function unionOf(own: readonly number[], other: readonly number[]): readonly num
 /** An identity as messages, commands and watch tokens show it. */
 export const identityText = (identity: number): string => identity.toString(16).padStart(13, '0');
 
-/** @throws NokvError NOKV_REFUSED if `remote` belongs to another cluster, or is banned */
-export function checkRemote(own: ClusterRecord, { storeId, record }: Remote): void {
+/** @throws NokvError NOKV_REFUSED if `remote` belongs to another cluster, is banned, or has an outdated record */
+export function checkRemote(own: ClusterRecord, remote: Remote): void {
+  checkMembership(own, remote);
+  if (!isOutdated(remote.record)) return;
+  const [found, supported] = [remote.record.version, VERSIONS.cluster.oldest];
+  const message = `Cannot connect: the other node is at cluster version ${found}, and this release needs ${supported}`;
+  throw new NokvError('NOKV_REFUSED', message, { hint: UPGRADE_HINT, details: { found, supported } });
+}
+
+function checkMembership(own: ClusterRecord, { storeId, record }: Remote): void {
   if (own.identity !== 0 && record.identity !== 0 && own.identity !== record.identity) {
     const [found, wanted] = [identityText(record.identity), identityText(own.identity)];
     const message = `Cannot connect: the other node belongs to another cluster (identity ${found}, not ${wanted})`;
@@ -186,6 +197,16 @@ export class ClientRecord implements RecordHolder {
 
   observe(remote: Remote): void {
     checkRemote(this.record, remote);
+    this.record = mergeRecords(this.record, remote.record);
+  }
+}
+
+/** Like ClientRecord, but accepts an outdated record. It serves the commands that show and raise the cluster version. */
+export class AnyVersionRecord implements RecordHolder {
+  record = BLANK_RECORD;
+
+  observe(remote: Remote): void {
+    checkMembership(this.record, remote);
     this.record = mergeRecords(this.record, remote.record);
   }
 }
@@ -226,7 +247,7 @@ const SETTING = struct<Setting>({ value: int, revision: REVISION });
 /** The encoding of a record, in a message or a row. The encryption rule follows separately, in a trailer. */
 export const CLUSTER_RECORD = struct<ClusterRecord>({
   identity: int,
-  version: checked(int, (version) => version >= CLUSTER_VERSION_MIN),
+  version: checked(int, (version) => version >= FIRST_VERSION),
   isolation: oneOf(ISOLATIONS, int),
   revision: REVISION,
   history: SETTING,

@@ -39,9 +39,7 @@ export interface PutOperation {
   readonly ttlMs: number;
   /** The expiry time in milliseconds since 1970. If both fields are 0, the row does not expire. */
   readonly expiresAt: number;
-  /**
-   * Makes the put depend on the newest row. The other fields then apply if there is none. It needs cluster version 2.
-   */
+  /** Makes the put depend on the newest row. The other fields then apply if there is none. */
   readonly update?: RowUpdate | undefined;
 }
 
@@ -59,12 +57,6 @@ export const hasAtomicOperation = ({ operations }: Pick<WriteCall, 'operations'>
 export const isPlainWrite = ({ unchanged, clears }: WriteCall): boolean =>
   (unchanged?.length ?? 0) + (clears?.length ?? 0) === 0;
 
-/**
- * True if a write has an update or a condition on a version, which a store before cluster version 2 does not support.
- */
-export const usesUpdates = ({ conditions, operations }: Omit<WriteCall, 'kind'>): boolean =>
-  operations.some(hasUpdate) || conditions.some(({ version }) => version !== undefined);
-
 export interface DeleteOperation {
   readonly type: 'del';
   readonly family: number;
@@ -76,7 +68,7 @@ export interface Condition {
   readonly family: number;
   readonly key: Uint8Array;
   readonly value: Uint8Array | undefined;
-  /** If set, the row must exist with this version instead, and `value` is undefined. It needs cluster version 2. */
+  /** If set, the row must exist with this version instead, and `value` is undefined. */
   readonly version?: number | undefined;
 }
 
@@ -99,7 +91,7 @@ export interface Unchanged {
   readonly expiresAt: number;
   /**
    * Set for a range of which only the keys were read. It is the time by which that listing has judged expiry. A put of
-   * a listed key then does not count as a write, unless that put has expired by the commit. It needs cluster version 3.
+   * a listed key then does not count as a write, unless that put has expired by the commit.
    */
   readonly listedAtMs?: number | undefined;
 }

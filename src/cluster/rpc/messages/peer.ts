@@ -110,10 +110,7 @@ export interface HibernateMessage {
   readonly term: number;
   /** The index of the leader's last log entry. */
   readonly index: number;
-  /**
-   * Present in a follower's reply, from cluster version 2 on: the floor of its store
-   * (raftstore/txn/safe-point-floor.ts).
-   */
+  /** Present in a follower's reply: the floor of its store (raftstore/txn/safe-point-floor.ts). */
   readonly floor?: number;
 }
 

@@ -1,6 +1,6 @@
 /**
  * The calls with which `nokv recover` drives the surviving stores (docs/internals/repair.md), and their results.
- * admin-codec.ts encodes them. All steps except `survey` and `identify` need cluster version 2.
+ * admin-codec.ts encodes them. All steps except `survey` and `identify` need a banned store.
  */
 
 import type { UserRange } from '../../../base/key-range.js';

@@ -54,7 +54,7 @@ export interface PrewriteResult {
  *   roll-back     removes the locks
  *   ask           checks the transaction status, and rolls back a transaction whose locks have expired
  *   extend        is the heartbeat that keeps the locks from expiring
- *   commit-above  lets the store get the commitTs from PD, and rolls back if PD gives none; it needs cluster version 3
+ *   commit-above  lets the store get the commitTs from PD, and rolls back if PD gives none
  *
  * The last three steps are for the primary's region only.
  */
@@ -115,8 +115,7 @@ export const newHolder = (random: Random): number => (random.u32() % 2 ** 21) * 
 /**
  * Waits in the leader's queue until the caller has its turn to read and write some rows. The result, a WriteResult,
  * arrives when the rows are reserved and their earlier writes are visible. With NOKV_KEY_LOCKED the rows are reserved
- * too. After half of the request's time, the leader returns STILL_WAITING instead, and the caller repeats the call. It
- * needs cluster version 2.
+ * too. After half of the request's time, the leader returns STILL_WAITING instead, and the caller repeats the call.
  */
 export interface ReserveCall {
   readonly kind: 'reserve';
@@ -135,7 +134,7 @@ export const STILL_WAITING = 0;
 
 /**
  * Asks a region that assigns its own versions for a unique timestamp, because its cluster may have no PD. The result
- * has the kind `numbers`, and is 0 if the region follows the timestamps of PD. It needs cluster version 2.
+ * has the kind `numbers`, and is 0 if the region follows the timestamps of PD.
  */
 export interface RegionTimestampCall {
   readonly kind: 'region-timestamp';

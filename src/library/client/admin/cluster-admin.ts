@@ -11,7 +11,7 @@
 import type { Catalog } from '../../../base/auth/catalog.js';
 import type { Env } from '../../../base/env.js';
 import type { Call, Result } from '../../../cluster/rpc/messages/calls.js';
-import type { DefaultIsolation } from '../../../cluster/rpc/messages/cluster-record.js';
+import { AnyVersionRecord, type DefaultIsolation } from '../../../cluster/rpc/messages/cluster-record.js';
 import type { ControlPlaneMember, ReportedStore, StoresCall, StoresReport } from '../../../cluster/rpc/messages/pd.js';
 import type { NodeStatus, RegionStatus } from '../../../cluster/rpc/messages/status.js';
 import { PD_REGION } from '../../../cluster/rpc/pd-region.js';
@@ -153,8 +153,13 @@ export class ClusterAdmin {
     return this.#run(readSettings);
   }
 
+  /** Like `settings`, but also reads a cluster whose version is too low for all other calls. */
+  settingsOfAnyVersion(): Promise<ClusterSettings> {
+    return this.#run(readSettings, new AnyVersionRecord());
+  }
+
   raiseVersion(): Promise<VersionChange> {
-    return this.#run(raiseVersion);
+    return this.#run(raiseVersion, new AnyVersionRecord());
   }
 
   setIsolation(isolation: DefaultIsolation): Promise<ClusterSettings> {
@@ -206,8 +211,8 @@ export class ClusterAdmin {
     return this.#run((session) => probeRegions(session, targets));
   }
 
-  async #run<T>(operation: (session: AdminSession) => Promise<T>): Promise<T> {
-    const session = new AdminSession(this.#env, this.#addresses, this.#credentials);
+  async #run<T>(operation: (session: AdminSession) => Promise<T>, records = this.#credentials.records): Promise<T> {
+    const session = new AdminSession(this.#env, this.#addresses, { ...this.#credentials, records });
     try {
       return await operation(session);
     } finally {

@@ -4,16 +4,13 @@
  */
 
 import { hasCode, NokvError } from '../../../base/errors.js';
+import { VERSIONS } from '../../../base/features.js';
 import { causeClause } from '../../../base/text/one-statement.js';
 import {
   BLANK_RECORD,
-  CLUSTER_VERSION_MAX,
-  CLUSTER_VERSION_MIN,
-  CLUSTER_VERSION_OF_PROTOCOL_4,
-  CLUSTER_VERSION_OF_PROTOCOL_8,
   type ClusterRecord,
   type DefaultIsolation,
-  LEGACY_RECORD,
+  isBlank,
   mergeRecords,
 } from '../../../cluster/rpc/messages/cluster-record.js';
 import { HISTORY_MS_MAX, HISTORY_MS_MIN } from '../../../cluster/rpc/messages/history-window.js';
@@ -34,9 +31,9 @@ export interface NodeVersion extends StoreAddress {
   readonly name: string;
   /** The newest cluster version that the node supports, or 0 if it is unreachable. */
   readonly versionMax: number;
-  /** The release that the node runs. Undefined if the node is unreachable or older than 0.5.0. */
+  /** The release that the node runs. Undefined if the node is unreachable. */
   readonly nokvVersion?: string;
-  /** Undefined if the node is unreachable, or too old to have a record. */
+  /** Undefined if the node is unreachable. */
   readonly record: ClusterRecord | undefined;
   /** Why the node is unreachable, or ''. */
   readonly problem: string;
@@ -88,7 +85,7 @@ export async function readSettings(session: AdminSession): Promise<ClusterSettin
 export async function raiseVersion(session: AdminSession): Promise<VersionChange> {
   const what = 'raise the cluster version';
   const before = await readWithIdentity(session, ({ nodes, pdProblem }) => {
-    const blockers = nodes.filter(({ versionMax }) => versionMax < CLUSTER_VERSION_MAX);
+    const blockers = nodes.filter(({ versionMax }) => versionMax < VERSIONS.cluster.newest);
     const reasons = blockers.map(reasonOf);
     if (pdProblem !== '') reasons.push(`the control plane cannot be asked: ${causeClause(pdProblem)}`);
     if (reasons.length === 0) return;
@@ -97,7 +94,7 @@ export async function raiseVersion(session: AdminSession): Promise<VersionChange
       details: { nodes: blockers.map(({ name }) => name).join(', ') },
     });
   });
-  const record = mergeRecords(before.record, { ...before.record, version: CLUSTER_VERSION_MAX });
+  const record = mergeRecords(before.record, { ...before.record, version: VERSIONS.cluster.newest });
   const after = await write(what, before, record, session);
   if (after.record.encryption === record.encryption) return { before, after };
   // The encrypted stores have set the encryption rule. A plain backup trusts the record from now on, so the other
@@ -107,28 +104,18 @@ export async function raiseVersion(session: AdminSession): Promise<VersionChange
 
 /**
  * Changes the default isolation. A majority of the stores must answer, so that each change sees the one before it. The
- * other nodes learn of it when they return. @throws NokvError NOKV_REFUSED without that majority, or while a node is
- * older
+ * other nodes learn of it when they return. @throws NokvError NOKV_REFUSED without that majority
  */
 export async function setIsolation(session: AdminSession, isolation: DefaultIsolation): Promise<ClusterSettings> {
   const what = 'change the default isolation';
-  const before = await readWithIdentity(session, ({ nodes }) => {
-    // The clients of an older node would not learn of the change.
-    const older = nodes.filter(({ record, problem }) => record === undefined && problem === '');
-    const unreachable = hasMajority(nodes) ? [] : nodes.filter(({ problem }) => problem !== '');
-    if (older.length + unreachable.length === 0) return;
-    const reasons = [...older, ...unreachable].map(reasonOf).join('; ');
-    throw new NokvError('NOKV_REFUSED', `Cannot ${what}: ${reasons}`, {
-      hint: 'Upgrade and start these nodes first',
-    });
-  });
+  const before = await readForChange(what, session);
   const record = { ...before.record, isolation, revision: before.record.revision + 1 };
   return write(what, before, record, session);
 }
 
 /**
  * Changes the history window. A majority of the stores must answer, as for `setIsolation`.
- * @throws NokvError NOKV_INVALID outside the limits; NOKV_REFUSED without that majority, or below cluster version 2
+ * @throws NokvError NOKV_INVALID outside the limits; NOKV_REFUSED without that majority
  */
 export async function setHistory(session: AdminSession, historyMs: number): Promise<ClusterSettings> {
   const what = 'change the history window';
@@ -146,11 +133,11 @@ export async function setHistory(session: AdminSession, historyMs: number): Prom
  * Lifts the encryption rule, or with `unset` lets the stores derive a lifted rule from their keys again. A rule that is
  * in force stays, because the stores cannot derive `all` while one of them is down. A majority of the stores must
  * answer.
- * @throws NokvError NOKV_REFUSED without that majority, or below cluster version 4
+ * @throws NokvError NOKV_REFUSED without that majority
  */
 export async function setEncryptionRule(session: AdminSession, rule: 'lifted' | 'unset'): Promise<ClusterSettings> {
   const what = 'change the encryption rule';
-  const before = await readForChange(what, session, CLUSTER_VERSION_OF_PROTOCOL_8);
+  const before = await readForChange(what, session);
   const revision = (before.record.encryption?.revision ?? 0) + 1;
   const present = encryptionRuleOf(before.record);
   const next = rule === 'unset' && present !== 'lifted' ? present : rule;
@@ -169,27 +156,12 @@ export function setRestore(
   return write('record the state of the restore', before, { ...before.record, restore }, session);
 }
 
-/**
- * Reads the settings for a change that needs a cluster version. @throws NokvError NOKV_REFUSED below it, or without a
- * majority
- */
-export function readForChange(
-  what: string,
-  session: AdminSession,
-  version = CLUSTER_VERSION_OF_PROTOCOL_4,
-): Promise<ClusterSettings> {
-  return readWithIdentity(session, ({ nodes, record }) => {
-    if (!hasMajority(nodes)) {
-      const reasons = nodes.filter(({ problem }) => problem !== '').map(reasonOf);
-      throw new NokvError('NOKV_REFUSED', `Cannot ${what}: ${reasons.join('; ')}`, {
-        hint: 'Start these nodes first',
-      });
-    }
-    // The nodes of a cluster that is still starting have no record yet.
-    if (record.version >= version || record === BLANK_RECORD) return;
-    throw new NokvError('NOKV_REFUSED', `Cannot ${what}: it needs cluster version ${version}`, {
-      hint: 'Upgrade all nodes, and run "nokv cluster upgrade"',
-    });
+/** Reads the settings for a change. @throws NokvError NOKV_REFUSED unless a majority of the stores answers */
+export function readForChange(what: string, session: AdminSession): Promise<ClusterSettings> {
+  return readWithIdentity(session, ({ nodes }) => {
+    if (hasMajority(nodes)) return;
+    const reasons = nodes.filter(({ problem }) => problem !== '').map(reasonOf);
+    throw new NokvError('NOKV_REFUSED', `Cannot ${what}: ${reasons.join('; ')}`, { hint: 'Start these nodes first' });
   });
 }
 
@@ -203,10 +175,12 @@ async function readWithIdentity(
     const settings = await readSettings(session);
     check(settings);
     const waiting = settings.nodes.filter(({ record }) => record?.identity === 0);
-    if (waiting.length === 0) return settings;
+    // A change of a blank record would make it pass for the record of a cluster of the lowest version.
+    const isKnown = settings.record.identity !== 0 && !isBlank(settings.record);
+    if (waiting.length === 0 && isKnown) return settings;
     if (poller.isOver) {
       // A store that waits to be added to its first region gets the record when it is added.
-      if (settings.record.identity !== 0) return settings;
+      if (isKnown) return settings;
       throw new NokvError('NOKV_TIMEOUT', 'Cannot change the cluster: it has no identity yet', {
         hint: 'All replicas of the region with the first key must run and reach each other',
       });
@@ -248,8 +222,7 @@ function reasonOf({ name, address, problem }: NodeVersion): string {
 }
 
 function merged(nodes: readonly NodeVersion[]): Pick<ClusterSettings, 'record' | 'nodes'> {
-  const answered = nodes.filter(({ problem }) => problem === '');
-  const records = answered.map(({ record }) => record ?? LEGACY_RECORD);
+  const records = nodes.flatMap(({ record }) => record ?? []);
   return { record: records.reduce(mergeRecords, BLANK_RECORD), nodes };
 }
 
@@ -268,8 +241,7 @@ async function exchangeRecord(
     const { record, versionMax, nokvVersion } = result;
     return { ...node, record, versionMax, nokvVersion };
   } catch (error) {
-    const isOlder = error instanceof NokvError && error.details['protocol'] !== undefined;
-    return isOlder ? { ...node, versionMax: CLUSTER_VERSION_MIN } : { ...node, problem: messageOf(error) };
+    return { ...node, problem: messageOf(error) };
   }
 }
 

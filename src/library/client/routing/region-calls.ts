@@ -13,10 +13,6 @@
 import type { Env } from '../../../base/env.js';
 import { TimeoutError } from '../../../base/errors.js';
 import type { Call, Result } from '../../../cluster/rpc/messages/calls.js';
-import {
-  CLUSTER_VERSION_OF_PROTOCOL_4,
-  CLUSTER_VERSION_OF_PROTOCOL_5,
-} from '../../../cluster/rpc/messages/cluster-record.js';
 import { isBulkCall } from '../../../cluster/rpc/messages/ingest.js';
 import { type GetCall, isPlainWrite, type ReadSnapshot, type ScanCall } from '../../../cluster/rpc/messages/kv.js';
 import { newHolder, type ResolveCall } from '../../../cluster/rpc/messages/txn.js';
@@ -68,19 +64,6 @@ export class RegionCalls {
 
   get routes(): Routes {
     return this.#nodes.routes;
-  }
-
-  /**
-   * True from cluster version 2 on. It allows `execute` calls and reservations, and its stores lock the ranges that a
-   * prewrite clears.
-   */
-  get hasClusterVersion2(): boolean {
-    return this.#nodes.record.version >= CLUSTER_VERSION_OF_PROTOCOL_4;
-  }
-
-  /** True if all stores know the step `commit-above`. */
-  get mayCommitAbove(): boolean {
-    return this.#nodes.record.version >= CLUSTER_VERSION_OF_PROTOCOL_5;
   }
 
   nowMs(): number {
@@ -184,10 +167,10 @@ export class RegionCalls {
         }
         // Only a turn tells a write when its wait is over, which is when its TTLs have to start.
         const takesTurn = needsTurn(call) || context.evaluation?.hasTtl === true;
-        if (this.hasClusterVersion2 && call.kind === 'write' && !takesTurn) {
+        if (call.kind === 'write' && !takesTurn) {
           call = { holder: newHolder(this.env.random), ...call };
         }
-        if (this.hasClusterVersion2 && takesTurn) await this.locks.resolveOrThrow(error, isFirst, context);
+        if (takesTurn) await this.locks.resolveOrThrow(error, isFirst, context);
         else await this.locks.beforeRetry(error, context);
       }
       if (readTs?.at !== undefined && isRead(call)) return this.send(context, { ...call, at: readTs.at }, bytes, route);

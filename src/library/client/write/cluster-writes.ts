@@ -18,7 +18,7 @@ import type { RegionCalls } from '../routing/region-calls.js';
 import { isStaleEpoch, resultOf, type ResultOf } from '../routing/results.js';
 import type { Contention } from './contention.js';
 import { largeCommit, type LargeWrite } from './large-commit.js';
-import { checkUpgraded, type RangeWrite, type RangeWriteHost, prepareRanges } from './range-write.js';
+import { type RangeWrite, type RangeWriteHost, prepareRanges } from './range-write.js';
 import { routeOfOneKey, splitWrite, type Write, type WritePart } from './split-write.js';
 import { type CommitStep, twoPhaseCommit, type TwoPhaseHost } from './two-phase-commit.js';
 import { type TurnHost, WriteTurns } from './write-turn.js';
@@ -43,8 +43,6 @@ export class ClusterWrites {
       env,
       locks,
       sendTxnStep: (key, step, context) => regions.sendTxnStep(key, step, context),
-      hasClusterVersion2: () => regions.hasClusterVersion2,
-      mayCommitAbove: () => regions.mayCommitAbove,
       commitPrimary: (id, commit, context) => this.#commitPrimary(id, commit, context),
       timestamp: (above, endMs) => regions.timestamps.next(above, endMs),
       prewrite: async (transaction, part, { startTs = 0, holder }, context) => {
@@ -77,7 +75,6 @@ export class ClusterWrites {
       return regions.retry(context, () => this.#write(context, own, bytes));
     };
     try {
-      if (call.ranges !== undefined && !regions.hasClusterVersion2) await checkUpgraded(this.#rangeHost(context));
       return await this.#turns.run({ context, write: call, contention }, attempt);
     } catch (error) {
       throw context.failure(error);

@@ -39,7 +39,6 @@ export const WAIT_TIMEOUTS_MAX = 10;
 
 /** The part of ClusterCalls that reservations need. */
 export interface ReservingCalls {
-  readonly hasClusterVersion2: boolean;
   readonly timeoutMs: number;
   rangeOf(key: Uint8Array | undefined): UserRange | undefined;
   reserve(request: ReserveRequest, endMs: number): Promise<Reserved | undefined>;
@@ -146,7 +145,7 @@ export class Contention {
   }
 
   get shouldReserve(): boolean {
-    return this.#hasLost && this.#host.calls.hasClusterVersion2;
+    return this.#hasLost;
   }
 
   /**

@@ -18,7 +18,6 @@ import {
 } from '../../../cluster/rpc/messages/kv.js';
 import type { RowKey } from '../../../cluster/rpc/messages/txn.js';
 import { keyAfter } from '../../../engine/key-range.js';
-import { FAMILY_DEFAULT } from '../../../engine/key.js';
 import type { CallContext } from '../routing/call-context.js';
 import { Frontier } from '../routing/frontier.js';
 import type { RegionCalls } from '../routing/region-calls.js';
@@ -50,20 +49,6 @@ const PAGE_ROWS = 10_000;
 export const withRanges = (clears: readonly RowRange[]): Pick<RangeWrite, 'clears' | 'ranges'> => {
   return { clears, ranges: clears.length === 0 ? undefined : 'new' };
 };
-
-/**
- * Without range locks, a range delete across regions is not atomic. @throws (rejects) NokvError NOKV_REFUSED before
- * cluster version 2
- */
-export async function checkUpgraded(host: RangeWriteHost): Promise<void> {
-  // A node sends a changed cluster version before any response. A client that has connected to a starting cluster
-  // learns it here.
-  await host.read({ kind: 'get', family: FAMILY_DEFAULT, keys: [], bytesMax: 0, at: undefined });
-  if (host.regions.hasClusterVersion2) return;
-  throw new NokvError('NOKV_REFUSED', `Cannot ${host.context.name}: range deletes need cluster version 2`, {
-    hint: 'Upgrade all nodes and run nokv cluster upgrade, or use db.clear()',
-  });
-}
 
 /**
  * Prepares a write across several regions for its two-phase commit, by reading its ranges as far as necessary.

@@ -57,13 +57,6 @@ export interface TwoPhaseHost {
   readonly locks: LockResolver;
   readonly sendTxnStep: SendTxnStep;
   /**
-   * True if the stores take reservations, and lock the ranges that a prewrite clears. Inserts would otherwise starve a
-   * validated clear.
-   */
-  hasClusterVersion2(): boolean;
-  /** True if the stores can get the commitTs themselves. */
-  mayCommitAbove(): boolean;
-  /**
    * Commits the primary key. @throws (rejects) an error with outcome `unknown` if any attempt may have reached the
    * region
    */
@@ -139,8 +132,7 @@ export async function twoPhaseCommit(
   const { primary, locking } = choosePrimary(parts);
   // The steps that run in the background must not see a timeout that starts again later.
   const commit = context.step('commit');
-  const takesTurns = host.hasClusterVersion2();
-  let commitsAbove = host.mayCommitAbove() && !needsValidation(write);
+  let commitsAbove = !needsValidation(write);
   const findStaleness = (): Error | undefined => {
     // A write that could commit now must not run out of time instead.
     if (evaluation?.takeRepeat(context.deadlineMs - CLEANUP_MS) !== true) return undefined;
@@ -148,7 +140,7 @@ export async function twoPhaseCommit(
   };
   return commitWithRetries(host, commit, startTs, (start, commitTsMs, sinceMs) => {
     if (hasTtl) evaluation?.begin(sinceMs);
-    const plan = { write, parts, locking, commitTsMs, takesTurns, commitsAbove, findStaleness };
+    const plan = { write, parts, locking, commitTsMs, takesTurns: true, commitsAbove, findStaleness };
     // The primary's store may be the only one that cannot reach PD, so a later attempt gets its commitTs through any
     // node.
     commitsAbove = false;
@@ -332,7 +324,7 @@ export class Commit {
    */
   async #areClearsComplete(versions: readonly number[], commitTs: number): Promise<boolean> {
     const { write, locking } = this.#plan;
-    if ((write.clears ?? []).length === 0 || !this.#host.hasClusterVersion2()) return true;
+    if ((write.clears ?? []).length === 0) return true;
     const checks = locking.map(async (part, i) => {
       const since = versions[i] as number;
       const reads = part.clears.map(({ family, ...rows }) => ({

@@ -147,7 +147,7 @@ export class WriteTurns {
    */
   #keyToWaitFor({ write, context, contention }: TurnPlan, error: unknown): Uint8Array {
     const key = contendedKey(error);
-    if (key === undefined || !this.#host.calls.hasClusterVersion2) throw error;
+    if (key === undefined) throw error;
     // The rival is about to change a row that the caller has read, so a turn for this write would be wasted.
     const [read] = contention?.mayRerun === true ? readsOf(write, key) : [];
     if (read !== undefined && !context.isInDoubt) throw reservedConflict(key, read.since);

@@ -5,7 +5,6 @@
 import type { Clock, Env, Random } from '../../../base/env.js';
 import { FailureBackoff } from '../../../base/failure-backoff.js';
 import { AMPLE_MEMORY } from '../../../base/memory-size.js';
-import { CLUSTER_VERSION_OF_PROTOCOL_5 } from '../../../cluster/rpc/messages/cluster-record.js';
 import { WaitLines } from '../../../engine/concurrency/wait-lines.js';
 import type { ClusterCalls } from '../../../library/client/cluster-calls.js';
 import type { CursorStore, Lookups } from '../../backend.js';
@@ -42,7 +41,6 @@ export class BatchHost {
   lostAttemptMs = 0;
   readonly hints: HintWriter;
   readonly readLimits: ReadLimits;
-  /** The limits from cluster version 2 on. */
   readonly writeLimits: WriteLimits;
   /** See LARGE_WRITE_ROWS. */
   readonly largeRows: number;
@@ -69,10 +67,5 @@ export class BatchHost {
     this.readLimits = readLimitsOf(host.memory ?? AMPLE_MEMORY);
     this.writeLimits = largeWriteLimitsOf(host.memory ?? AMPLE_MEMORY);
     this.largeRows = simulation?.knob('largeWriteRows', LARGE_WRITE_ROWS) ?? LARGE_WRITE_ROWS;
-  }
-
-  /** True if the leaders can validate a set of keys (key-sets.ts). */
-  get hasKeySets(): boolean {
-    return this.calls.clusterVersion >= CLUSTER_VERSION_OF_PROTOCOL_5;
   }
 }

@@ -22,15 +22,8 @@ interface Decided {
   readonly reads: SnapshotReads;
 }
 
-/**
- * The read set begins with the watched keys, in the order of `watching`. Without `hasKeySets`, any write to a listed
- * range fails the commit (key-sets.ts).
- */
-export function writeOf(
-  { changes, dependencies, reads }: Decided,
-  watching: readonly Job[],
-  hasKeySets: boolean,
-): WriteCall {
+/** The read set begins with the watched keys, in the order of `watching`. */
+export function writeOf({ changes, dependencies, reads }: Decided, watching: readonly Job[]): WriteCall {
   const unchanged = watching.flatMap(({ watched = [] }) => Array.from(watched, unchangedSince));
   const { at } = reads;
   const since = at?.version ?? 0;
@@ -38,7 +31,7 @@ export function writeOf(
     const expiresAt = reads.rows.get(name)?.expiresAt ?? NO_EXPIRY;
     unchanged.push({ family: familyIn(key), rows: { key: rowKeyIn(key) }, since, expiresAt });
   }
-  const listedAtMs = hasKeySets ? Math.max(reads.nowMs, at?.timeMs ?? 0) : undefined;
+  const listedAtMs = Math.max(reads.nowMs, at?.timeMs ?? 0);
   for (const read of dependencies.keySets?.reads(since, listedAtMs) ?? []) unchanged.push(read);
   const start = at?.regionId === 0 ? { startTs: since } : {};
   return { kind: 'write', conditions: [], unchanged, ...start, ...changed(changes) };

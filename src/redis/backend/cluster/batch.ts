@@ -6,7 +6,7 @@
  * 1. The command closures run one after another at one snapshot (decision.ts).
  * 2. One write commits the changes of all commands, on the condition that the rows that they have read are unchanged.
  * 3. If the condition holds, the commands get their replies. Otherwise the batch reserves what it has touched, and runs
- *    again at its turn. At cluster version 1 it only backs off.
+ *    again at its turn.
  *
  * A two-phase commit whose prewrite is refused in one region must roll back its locks in the others. That is common
  * when several gateways write pipelines to the same keys. After several such conflicts in a row, most batches skip
@@ -266,7 +266,7 @@ export class Batch {
       .filter(({ job, result }) => job.watched !== undefined && result !== CHANGED)
       .map(({ job }) => job);
     if (changes.isEmpty && watching.length === 0) return this.#reply(waiting);
-    const call = writeOf(decision, watching, this.#host.hasKeySets);
+    const call = writeOf(decision, watching);
     try {
       const result = await attempt.commit(ticket, call, () => this.#write(call, changes.cleared));
       const { unmet } = resultOf('write', result);
@@ -292,7 +292,7 @@ export class Batch {
     const { operations, unchanged = [] } = call;
     const bytes = bytesOf(call);
     const isLarge = operations.length + unchanged.length > largeRows || bytes > WRITE_BYTES_MAX;
-    if (isLarge && calls.hasClusterVersion2 && cleared === 0 && operations.length > 0) {
+    if (isLarge && cleared === 0 && operations.length > 0) {
       contention.isLarge = true;
       const unmet = await calls.writeLarge({ holder: contention.holder, ...call });
       return { kind: 'write', unmet };
@@ -301,7 +301,7 @@ export class Batch {
     // A batch that has read a range always makes its first attempt. Skipping it would reserve the range and block all
     // writers there.
     const hasOnlyKeys = cleared === 0 && unchanged.every(({ rows }) => 'key' in rows);
-    if (spansRegions && hasOnlyKeys && calls.hasClusterVersion2 && !contention.shouldReserve) {
+    if (spansRegions && hasOnlyKeys && !contention.shouldReserve) {
       this.#hasTriedFirst = firstAttempts.shouldTry();
       if (!this.#hasTriedFirst) contention.expectedLossMs = this.#host.lostAttemptMs;
     }

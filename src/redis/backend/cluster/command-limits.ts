@@ -11,7 +11,7 @@ import type { Changes } from './changes.js';
 
 /** The limit of one log entry. The margin is for the few operations that the batch adds itself. */
 export const WRITE_ROWS_MAX = WRITE_OPERATIONS_MAX - 100;
-/** From cluster version 2 on, a write may take several entries (client/write/large-commit.ts). */
+/** A write may take several entries (client/write/large-commit.ts). */
 const LARGE_ROWS_MAX = 1_000_000;
 const LARGE_BYTES_MAX = 256 * MIB;
 /** A command may write one row for this many bytes of heap. */

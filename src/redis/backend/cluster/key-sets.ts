@@ -2,8 +2,7 @@
  * The part of a read set that comes from listing or counting keys. A closure depends on which keys exist there, and not
  * on their values.
  *
- * From cluster version 3 on, the leader validates just that, so only an insert or a delete makes the closure run again.
- * Before it, any write to a listed range does.
+ * The leader validates just that, so only an insert or a delete makes the closure run again.
  */
 
 import { intersectRanges, isEmptyRange } from '../../../base/key-range.js';
@@ -35,7 +34,7 @@ export class KeySets {
   }
 
   /** Returns the ranges that were listed or counted, as entries of a read set. They do not include the empty key. */
-  reads(since: number, listedAtMs: number | undefined): Unchanged[] {
+  reads(since: number, listedAtMs: number): Unchanged[] {
     const listed = [...this.#listed].flatMap(([{ db, after, keys }, seen]) => {
       const [start, last] = [after && keyAfter(after), keys[seen - 1]];
       // The greatest possible key has no successor.

@@ -25,8 +25,6 @@ const BATCH_JOBS_MAX = 10_000;
 /** The bounds of the time for which later batches wait for a batch. */
 const PATIENCE_MS_MIN = 100;
 const PATIENCE_MS_MAX = 1_000;
-/** At cluster version 1 they wait for as long as PD is available, which is checked at this interval. */
-const PD_CHECK_MS = 1_000;
 /**
  * The wait for returning clients lasts at most this share of the last batch's duration. A wait below the minimum is
  * skipped.
@@ -167,16 +165,10 @@ export class Scheduler {
 
   /** Runs a batch, and resolves when later batches need not wait for it any longer. */
   async #runPatiently(jobs: readonly Job[]): Promise<void> {
-    const { calls, snapshots, clock } = this.#host;
+    const { calls, clock } = this.#host;
     const [{ locksMet }, startMs] = [calls, clock.monotonicMs()];
     const batch = new Batch(this.#host, jobs);
     const running = batch.run().then(() => this.#adaptPatience(clock.monotonicMs() - startMs));
-    // Without reservations, a slow batch would lose every conflict to the later ones.
-    while (!calls.hasClusterVersion2) {
-      if (await this.#endsWithin(PD_CHECK_MS, running)) return;
-      await Promise.race([running, snapshots.next().catch(() => undefined)]);
-      if (snapshots.isUnavailable) return;
-    }
     if ((await this.#endsWithin(this.#patienceMs, running)) || calls.locksMet === locksMet) return;
     const parts = partsOf(batch.jobs);
     if (parts.length > 1 && batch.withdraw()) for (const part of parts) void new Batch(this.#host, part).run();

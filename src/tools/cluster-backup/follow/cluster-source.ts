@@ -26,7 +26,6 @@ import { newIdentity } from '../../../engine/files/unique-identity.js';
 import type { AdminSession } from '../../../library/client/admin/admin-session.js';
 import { type HistoryHold, holdHistory, readNothing } from '../../../library/client/history-hold.js';
 import type { ReachedCluster } from '../../../library/client/reach-cluster.js';
-import type { PlainTargetGuard } from '../plain-target-guard.js';
 import { haveReached, StoreWitness } from '../store-witness.js';
 import { bytesOf, sortedRuns } from './change-sorter.js';
 import {
@@ -59,7 +58,8 @@ export interface ClusterSourceParts extends ReachedCluster {
   readonly owner: string;
   /** It must be bound to the same cluster as `calls`. */
   readonly session: AdminSession;
-  readonly guard: PlainTargetGuard;
+  /** Throws if the target must not get the rows. A cluster may become encrypted while the follower runs. */
+  readonly checkTarget: () => void;
   readonly identity: SourceIdentity;
   /** The source holds the history for a log that is at most this far behind. */
   readonly maxLagMs: number;
@@ -210,7 +210,7 @@ export class ClusterSource implements ChangeSource {
   async next(signal: AbortSignal): Promise<ChangeBatch> {
     const cursor = this.#cursor;
     assert(cursor !== undefined, 'cluster-source: begin or resume comes first');
-    this.#parts.guard.checkIfDue();
+    this.#parts.checkTarget();
     this.#lastBackupMs = undefined;
     for (;;) {
       cursor.batches ??= this.#round(cursor, signal);

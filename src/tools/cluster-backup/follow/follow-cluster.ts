@@ -8,17 +8,12 @@ import type { Env } from '../../../base/env.js';
 import { NokvError } from '../../../base/errors.js';
 import type { ObjectStore } from '../../../base/object-store.js';
 import { ANY_READER } from '../../../cluster/raftstore/log-backup/log-marker.js';
-import {
-  ClientRecord,
-  CLUSTER_VERSION_OF_PROTOCOL_4,
-  type ClusterRecord,
-} from '../../../cluster/rpc/messages/cluster-record.js';
+import { ClientRecord, type ClusterRecord, isBlank } from '../../../cluster/rpc/messages/cluster-record.js';
 import { AdminSession } from '../../../library/client/admin/admin-session.js';
 import type { Credentials } from '../../../library/client/credentials.js';
 import { reachCluster } from '../../../library/client/reach-cluster.js';
 import { connectAndBackUp } from '../backup-cluster.js';
-import { PlainTargetGuard } from '../plain-target-guard.js';
-import { patiently } from '../snapshot-tables.js';
+import { refusePlainTarget } from '../plain-target-guard.js';
 import { ClusterSource } from './cluster-source.js';
 import { restoreRunning } from './era.js';
 
@@ -36,8 +31,8 @@ const MAX_LAG_MS = 3_600_000;
  * Continues the log of this cluster in the target, or begins one with a full backup. The follower closes its
  * connections when it ends. The caller closes the store. `bytesPerSecond` limits the log and the full backups
  * separately.
- * @throws (rejects) NokvError NOKV_REFUSED below cluster version 2 or during a restore; the errors of `connect`,
- * `PlainTargetGuard` and `startFollower`
+ * @throws (rejects) NokvError NOKV_REFUSED without an identity or during a restore; the errors of `connect`,
+ * `refusePlainTarget` and `startFollower`
  */
 export async function followCluster(
   env: Env,
@@ -52,10 +47,10 @@ export async function followCluster(
   const cluster = await reachCluster(env, addresses, credentials, records);
   const session = new AdminSession(env, addresses, { ...credentials, records });
   const id = String(records.record.identity);
-  const guard = new PlainTargetGuard(env, cluster.nodes, store);
+  const checkTarget = (): void => refusePlainTarget(env, records.record, store);
   let follower: LogFollower | undefined;
   const source = new ClusterSource({
-    ...{ env, ...cluster, session, guard, maxLagMs, sortBytes, owner: ownerOf(credentials) },
+    ...{ env, ...cluster, session, checkTarget, maxLagMs, sortBytes, owner: ownerOf(credentials) },
     lastBackupMs: records.record.lastBackup.value,
     restorableMs: () => follower?.stats().checkpointMs,
     identity: { kind: 'cluster', id, name: addresses.join(',') },
@@ -70,7 +65,7 @@ export async function followCluster(
   };
   try {
     checkRecord(records.record);
-    await patiently(env, cluster.calls, { signal: options.signal }, () => guard.check());
+    checkTarget();
     follower = await startFollower(env, store, source, options);
     follower.done.then(close, close);
     return follower;
@@ -85,16 +80,10 @@ function ownerOf({ user, secret, secretFile }: Credentials): string {
   return user ?? ((secret ?? secretFile) === undefined ? ANY_READER : '');
 }
 
-function checkRecord({ version, identity, restore }: ClusterRecord): void {
+function checkRecord(record: ClusterRecord): void {
   const refusal = (why: string, hint: string): NokvError =>
     new NokvError('NOKV_REFUSED', `Cannot follow the cluster: ${why}`, { hint });
-  if (version < CLUSTER_VERSION_OF_PROTOCOL_4) {
-    const why = `it has cluster version ${version}, and backups need ${CLUSTER_VERSION_OF_PROTOCOL_4}`;
-    throw refusal(
-      why,
-      'Upgrade nokv on all nodes, and run "nokv cluster upgrade". A new cluster needs only a moment after its first start',
-    );
-  }
-  if (identity === 0) throw refusal('it has no identity yet', 'Start all its nodes, and try again');
-  if (restore.value !== 0) throw restoreRunning();
+  if (record.identity === 0 || isBlank(record))
+    throw refusal('it has no identity yet', 'Start all its nodes, and try again');
+  if (record.restore.value !== 0) throw restoreRunning();
 }

@@ -78,7 +78,7 @@ const CLOCK_WAIT_MS_MAX = 60_000;
 /**
  * After a failure or an abort the cluster goes on refusing clients, unless the restore had not begun to write.
  * @throws (rejects) NokvError NOKV_INVALID if the cluster has rows, or lacks a key or a secret; NOKV_REFUSED during
- * another restore, or below cluster version 2; NOKV_DIFFERENT if a digest differs, or if most rows of a finished
+ * another restore; NOKV_DIFFERENT if a digest differs, or if most rows of a finished
  * restore are gone; NOKV_NOT_FOUND, CorruptionError and the errors of the store; the errors of `connect` and of writes
  */
 export async function restoreIntoCluster(

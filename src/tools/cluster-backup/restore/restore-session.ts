@@ -61,10 +61,7 @@ export class RestoreSession {
     this.#records = records;
   }
 
-  /**
-   * Connects as an ordinary client. @throws (rejects) the errors of `connect`; NokvError NOKV_REFUSED below cluster
-   * version 2
-   */
+  /** Connects as an ordinary client. @throws (rejects) the errors of `connect` and of `readForChange` */
   static async open(env: Env, { addresses, ...keys }: ClusterAddress): Promise<RestoreSession> {
     const records = new RestorerRecord();
     const admin = new AdminSession(env, addresses, { ...keys, records });

@@ -46,7 +46,6 @@ export const ORDER: Scenario = {
 function drawOrderPlan(random: Prng, options: SeedOptions): Plan {
   const knobs = {
     nearbyRegions: 1,
-    firstClusterVersion: pick(random, 2, 3, 3),
     ...(random.chance(1, 2) ? { admittedBytesMax: pick(random, 2048, 4096) } : {}),
     ...(random.chance(1, 3) ? { runningCallsMax: pick(random, 2, 4) } : {}),
   };

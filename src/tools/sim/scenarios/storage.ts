@@ -50,7 +50,6 @@ function drawStoragePlan(random: Prng, { stormMs }: SeedOptions): Plan {
     ...drawPlan(random, [], stormMs),
     ...{ stores: 3, pdMembers: hasPd ? 1 : 0, cuts: hasPd ? ['m'] : [] },
     link: { delayUs: 200, jitterUs: pick(random, 20, 500), bytesPerUs: 100, lossPerMille: 0 },
-    knobs: { firstClusterVersion: 3 },
   };
 }
 

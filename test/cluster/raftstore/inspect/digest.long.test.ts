@@ -104,7 +104,7 @@ describe('digests of replicas', () => {
     expect(result).toMatchObject({ kind: 'digest', totals: { rows: 1, maxVersion: version } });
   });
 
-  it('count the empty Redis key in the region that stores it, once no older release can be asked', async () => {
+  it('count the empty Redis key in the region that stores it', async () => {
     await using two = await new TwoRegions(5).start();
     const { group } = two;
     const operations = [{ ...put('', 'value'), family: FAMILY_REPLICATED_SYSTEM, key: REDIS_EMPTY_KEY }];
@@ -118,8 +118,6 @@ describe('digests of replicas', () => {
       return result?.kind === 'digest' ? result.totals.rows : undefined;
     };
     expect([await rowsOf(1), await rowsOf(2), await rowsOf(2, Buffer.from('n'))]).toEqual([0, 1, 0]);
-    opened.cluster.allows = (version) => version <= 1;
-    expect([await rowsOf(1), await rowsOf(2)]).toEqual([1, 0]);
   });
 
   it('are refused for a range that the region no longer covers', async () => {

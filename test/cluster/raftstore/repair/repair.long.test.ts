@@ -318,20 +318,6 @@ describe('a corrupt replica', () => {
 });
 
 describe('a corrupt table stays as it is', () => {
-  it('until the cluster version is raised', async () => {
-    await using world = await new CorruptGroup(16).start();
-    const { cluster, regions } = world.store(1);
-    let version = 1;
-    cluster.allows = (needed) => needed <= version;
-    const { file } = world.corruptBlock(1, 'a20');
-    expect(await world.readAtLeader('a20')).toBe(valueOf('a20'));
-    await world.group.pass(1_000);
-    expect(regions.alarms.list[0]?.detail).toContain('the cluster version is below 2');
-    expect([world.table(1).path, world.store(1).db.lost.isEmpty]).toEqual([file, true]);
-    version = 2;
-    await world.untilRepaired();
-  });
-
   it('if it belongs to the only replica', async () => {
     await using world = await new CorruptGroup(17).start();
     const voters = (): number | undefined => world.peerOn(1, 1)?.region.stores.size;

@@ -1,8 +1,7 @@
 /** The safe point passes hibernating regions without waking them. */
 
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { wallMsOf } from '../../../../src/base/time/timestamp.js';
-import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../../../src/cluster/rpc/messages/cluster-record.js';
 import type { PeerMessage } from '../../../../src/cluster/rpc/messages/peer.js';
 import { FAMILY_DEFAULT } from '../../../../src/engine/key.js';
 import { MSG_APP } from '../../../../src/raft/core/index.js';
@@ -20,12 +19,14 @@ interface Scene {
 }
 
 /** Overwrites a key, lets the regions hibernate, and advances PD's safe point past both writes. */
-async function passedBySafePoint(version = CLUSTER_VERSION_OF_PROTOCOL_4): Promise<Scene> {
+async function passedBySafePoint(hasIdentity = true): Promise<Scene> {
   const two = await new TwoRegions(1, { hibernateTicks: 20 }).start();
   onTestFinished(() => two.close());
   const { group, pd } = two;
   await two.write('a', '1');
-  for (const { cluster } of group.stores.values()) cluster.allows = (wanted) => wanted <= version;
+  for (const { cluster } of hasIdentity ? [] : group.stores.values()) {
+    vi.spyOn(cluster, 'record', 'get').mockReturnValue({ ...cluster.record, identity: 0 });
+  }
   const old = await two.timestamp();
   await two.write('a', '2');
   await two.write('z', '1');
@@ -96,8 +97,8 @@ describe('a hibernating region', () => {
     expect(two.peerOn(leader, 1)?.region.safePoint).toBe(safePoint);
   });
 
-  it('records the safe point, and stores no floor, below cluster version 2', async () => {
-    const { two, safePoint } = await passedBySafePoint(1);
+  it('records the safe point, and stores no floor, on a store without an identity', async () => {
+    const { two, safePoint } = await passedBySafePoint(false);
     await two.group.pass(10_000);
     expect(two.peerOn(1, 1)?.region.safePoint).toBe(safePoint);
     expect(two.group.stores.get(1)?.regions.floor.value).toBe(0);

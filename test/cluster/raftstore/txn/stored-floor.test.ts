@@ -59,7 +59,7 @@ it('wakes a limited number of overdue leaders each second', async () => {
   const floor = new SafePointFloor({
     env: { clock: { monotonicMs: () => nowMs } },
     db: leader.db,
-    cluster: { restore: { finishedTs: 0 }, allows: () => false },
+    cluster: { restore: { finishedTs: 0 }, record: { identity: 0 } },
   } as unknown as SafePointFloorHost);
   const peer = { region: leader.region, term: 2, isLeader: true, hibernateUntilMs: 1 };
   const wakesAt = (ms: number): number => {

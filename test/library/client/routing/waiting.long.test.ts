@@ -18,10 +18,10 @@ const many = <T>(count: number, run: (i: number) => T): T[] => Array.from({ leng
 const putAll = (db: ClusterClient, ...keys: string[]) =>
   db.batch(keys.map((key) => ({ type: 'put', key, value: '0' })));
 
-/** Starts a cluster, and waits until its version allows reservations. */
+/** Starts a cluster, and waits until every store knows its identity. */
 async function started<World extends SimulatedCluster>(world: World): Promise<World> {
   await world.start();
-  await world.until(() => [...world.nodes.values()].every(({ store }) => store.regions.cluster.allows(2)));
+  await world.until(() => [...world.nodes.values()].every(({ store }) => store.regions.cluster.record.identity !== 0));
   return world;
 }
 

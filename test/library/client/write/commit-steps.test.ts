@@ -54,8 +54,6 @@ function setUp(parts: readonly WritePart[], commitsAbove = false) {
     env: { clock },
     locks: new LockResolver(sendTxnStep),
     sendTxnStep,
-    hasClusterVersion2: () => true,
-    mayCommitAbove: () => commitsAbove,
     commitPrimary: (transaction, commit, context) =>
       sendTxnStep(transaction.primary.key, { transaction, isExpired: false, ...commit }, context),
     timestamp: (above) => Promise.resolve(above + 1),

@@ -9,7 +9,6 @@ import { asRead, type ReserveRequest } from '../../../../src/library/client/writ
 async function rangesAfter(keys: string[], isLarge = false): Promise<string[]> {
   const requests: ReserveRequest[] = [];
   const calls = {
-    hasClusterVersion2: true,
     timeoutMs: 1000,
     rangeOf: () => ({ start: undefined, end: undefined }),
     reserve: (request: ReserveRequest) => Promise.resolve(void requests.push(request)),

@@ -102,15 +102,3 @@ it.each([
   expect(await world.settled(Promise.allSettled([db.add('n', 5)]))).toMatchObject([end]);
   expect(text(await world.settled(db.get('n')))).toBe('5');
 });
-
-it('refuses updates before cluster version 2, where transactions still wait in line', async () => {
-  const world = new SimulatedCluster();
-  world.world.simulation = new SeedHooks({ firstClusterVersion: 1 }, new Prng(1));
-  const db = await (await world.start()).connect();
-  const refusal = { code: 'NOKV_REFUSED', outcome: 'none' };
-  await expect(world.settled(db.add('n', 1))).rejects.toMatchObject(refusal);
-  for (const options of [{ keepExpiry: true }, { ifVersion: 1 }]) {
-    await expect(world.settled(db.put('n', '1', options))).rejects.toMatchObject(refusal);
-  }
-  expect(new Set(await world.settled(times(30, () => order(db)))).size).toBe(30);
-});

@@ -3,7 +3,7 @@
  * they take.
  */
 
-import { expect, it, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import type { NokvError } from '../../../../src/base/errors.js';
 import { Prng } from '../../../../src/base/prng.js';
 import type { WriteCall } from '../../../../src/cluster/rpc/messages/kv.js';
@@ -119,19 +119,6 @@ it('works off a long line in few requests while the store is overloaded', async 
   intercept((_call, handle) => (random.chance(1, 20) ? refusal(BUSY.code, BUSY) : handle()));
   expect(await results(times(1500, () => db.add('k', 1)))).toEqual(times(1500, (i) => i + 1));
   expect(requests.length).toBeLessThanOrEqual(RUNNING_MAX + 2 * 1500);
-});
-
-it('sends a line in few requests if the leader records none of its refusals', async () => {
-  const { world, db, requests, results } = await start();
-  await world.settled(db.put('k', 'text'));
-  requests.length = 0;
-  // At cluster version 2, the leader refuses each follower of a refused add as out of order.
-  for (const { store } of world.nodes.values()) {
-    vi.spyOn(store.regions.cluster, 'allows').mockImplementation((version) => version <= 2);
-  }
-  expect(await results(times(100, () => db.add('k', 1)))).toEqual(times(100, () => 'NOKV_ENCODING'));
-  expect(requests.length).toBeGreaterThan(100);
-  expect(requests.length).toBeLessThanOrEqual(RUNNING_MAX + 2 * 100);
 });
 
 it('does not evaluate a refused add again after a later put, if the refusal is lost', async () => {

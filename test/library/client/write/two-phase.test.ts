@@ -35,8 +35,6 @@ function hostOf(two: TwoRegions, beforeLock: (key: string) => unknown = () => un
     env: { clock: two.group.clock },
     locks: new LockResolver(settle),
     sendTxnStep: settle,
-    hasClusterVersion2: () => true,
-    mayCommitAbove: () => true,
     commitPrimary: (transaction, commit, context) =>
       settle(transaction.primary.key, { transaction, isExpired: false, ...commit }, context),
     timestamp: () => two.timestamp(),
@@ -53,10 +51,7 @@ function hostOf(two: TwoRegions, beforeLock: (key: string) => unknown = () => un
 }
 
 describe('a commit over two regions', () => {
-  it.each([
-    [false, 'commit a'],
-    [true, 'commit-above a'],
-  ])('is later than all that was read before its last lock (%s, %s)', async (isNew, first) => {
+  it('is later than all that was read before its last lock', async () => {
     await using two = await new TwoRegions(1).start();
     let readTs = 0;
     const { host, steps } = hostOf(two, async (key) => {
@@ -66,11 +61,10 @@ describe('a commit over two regions', () => {
       readTs = await two.timestamp();
       expect(await two.read('z', readTs)).toBe('-');
     });
-    host.mayCommitAbove = () => isNew;
     expect(await twoPhaseCommit(host, WRITE, PARTS, contextOf(two), 0)).toBe(-1);
     await two.group.until(() => !two.isLocked('z'));
     expect([await two.read('z', readTs), await two.read('z')]).toEqual(['-', 'new']);
-    expect(steps).toEqual([first, 'commit z']);
+    expect(steps).toEqual(['commit-above a', 'commit z']);
   });
 
   it.each([

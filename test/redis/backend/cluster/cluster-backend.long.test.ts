@@ -1,8 +1,6 @@
 /** The gateway's store on a cluster: several gateways at once, and what each promises. */
 
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { CLUSTER_VERSION_MAX } from '../../../../src/cluster/rpc/messages/cluster-record.js';
-import { Contention } from '../../../../src/library/client/write/contention.js';
+import { describe, expect, it, vi } from 'vitest';
 import type { KeyspaceView, Stamp, View } from '../../../../src/redis/backend.js';
 import { ALL_KEYS, CHANGED, watchName } from '../../../../src/redis/backend.js';
 import type { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
@@ -11,14 +9,12 @@ import { bytes } from '../embedded/backend-fixture.js';
 import { OneNodeCluster } from './cluster-fixture.js';
 
 describe.each([
-  { name: 'on one region', cuts: [], version: CLUSTER_VERSION_MAX },
-  { name: 'on four regions', cuts: ['c', 'k', 'p'], version: CLUSTER_VERSION_MAX },
-  { name: 'on one region at cluster version 1', cuts: [], version: 1 },
-  { name: 'on four regions at cluster version 1', cuts: ['c', 'k', 'p'], version: 1 },
-])('$name', ({ cuts, version }) => {
-  const cluster = OneNodeCluster.forTests(undefined, cuts).atVersion(version);
-  // At the short depth, the tests with very many rows run once in each layout and once at each version.
-  const hasLargeTests = IS_FULL || (version === 1 ? cuts.length === 0 : cuts.length > 0);
+  { name: 'on one region', cuts: [] },
+  { name: 'on four regions', cuts: ['c', 'k', 'p'] },
+])('$name', ({ cuts }) => {
+  const cluster = OneNodeCluster.forTests(undefined, cuts);
+  // At the short depth, the tests with very many rows run in one layout only.
+  const hasLargeTests = IS_FULL || cuts.length > 0;
 
   const text = (value: Uint8Array | undefined): string | undefined =>
     value === undefined ? undefined : Buffer.from(value).toString('latin1');
@@ -69,7 +65,7 @@ describe.each([
     expect(await get(all[0] as ClusterBackend, 'n')).toBe('1000');
   });
 
-  it('uses reservations after a conflict only if the cluster version has them', async () => {
+  it('uses reservations after a conflict', async () => {
     const there = await cluster.serve();
     const { backend, cluster: reached } = await cluster.reach();
     const reservations = vi.spyOn(reached.calls, 'reserve');
@@ -81,26 +77,8 @@ describe.each([
     });
     const closure = (view: View): number[] => [increment(view, 'a'), increment(view, 'z')];
     expect(await backend.update([bytes('a'), bytes('z')], closure)).toEqual([6, 1]);
-    expect(reached.calls.clusterVersion).toBe(version);
-    expect(reservations).toHaveBeenCalledTimes(version === 1 ? 0 : 1);
+    expect(reservations).toHaveBeenCalledTimes(1);
   });
-
-  // With reservations, later batches do not wait for a slow one.
-  if (version === 1) {
-    it('the commands of one gateway never conflict with each other', async () => {
-      const backend = await cluster.serve();
-      const conflicts = vi.spyOn(Contention.prototype, 'onConflict');
-      onTestFinished(() => conflicts.mockRestore());
-      const clients = [['a'], ['z'], ['a', 'z'], ['a'], ['z', 'd']].map(async (keys) => {
-        const client = {};
-        const closure = (view: View): void => keys.forEach((key) => increment(view, key));
-        for (let i = 0; i < 10; i++) await backend.update(keys.map(bytes), closure, client);
-      });
-      await Promise.all(clients);
-      expect([await get(backend, 'a'), await get(backend, 'z')]).toEqual(['30', '30']);
-      expect(conflicts).not.toHaveBeenCalled();
-    });
-  }
 
   it('a command that needs a batch of its own is not passed forever by later ones', async () => {
     const backend = await cluster.serve();
@@ -303,10 +281,8 @@ describe.each([
     ['a listing', 'an update in the region of its write', all, put('z'), 'adlz'],
     ['a page', 'an update', twoAfterA, put('l'), 'dl'],
     ['a count', 'an update', size, put('z'), '4'],
-  ])('%s conflicts with %s only below cluster version 3', async (_read, _change, read, change, result) => {
-    const { reruns, ...rest } = await readBeside(read, change);
-    expect(rest).toEqual({ result, reservedRanges: 0 });
-    expect(reruns > 0).toBe(version === 1);
+  ])('%s does not conflict with %s', async (_read, _change, read, change, result) => {
+    expect(await readBeside(read, change)).toEqual({ result, reruns: 0, reservedRanges: 0 });
   });
 
   it.each([

@@ -5,7 +5,6 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll } from 'vitest';
 import { type Env, SILENT_LOG } from '../../../../src/base/env.js';
-import { Prng } from '../../../../src/base/prng.js';
 import { createNodeEnv } from '../../../../src/env/node-env.js';
 import { type ReachedCluster, reachCluster } from '../../../../src/library/client/reach-cluster.js';
 import { ALL_KEYS } from '../../../../src/redis/backend.js';
@@ -13,7 +12,6 @@ import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-ba
 import { DATABASES } from '../../../../src/redis/rows/row-keys.js';
 import { type PdMember, startPdMember } from '../../../../src/server/pd/member.js';
 import { type ClusterNode, evaluatorsOf, startNode } from '../../../../src/server/store/node.js';
-import { SeedHooks } from '../../../../src/tools/sim/hooks.js';
 import { suiteDirectory } from '../../../env/temp-directory.js';
 import { freePort } from '../../../support/ports.js';
 import { regionsCutAt } from '../../../support/simulated-world.js';
@@ -25,7 +23,6 @@ export class OneNodeCluster {
   #pd: PdMember | undefined;
   #pdPort = 0;
   #isPdNew = true;
-  #version: number | undefined;
   address = '';
 
   /**
@@ -44,18 +41,6 @@ export class OneNodeCluster {
     return cluster;
   }
 
-  /** Makes the cluster begin at an earlier cluster version. It must be called before the cluster starts. */
-  atVersion(version: number): this {
-    this.#version = version;
-    return this;
-  }
-
-  #env(): Env {
-    const [env, firstClusterVersion] = [createNodeEnv({ log: SILENT_LOG }), this.#version];
-    if (firstClusterVersion === undefined) return env;
-    return { ...env, simulation: new SeedHooks({ firstClusterVersion }, new Prng(1)) };
-  }
-
   async #start(
     prepare: ((workdir: string) => Promise<void>) | undefined,
     cuts: readonly (string | Uint8Array)[],
@@ -65,7 +50,7 @@ export class OneNodeCluster {
     await prepare?.(workdir);
     const port = await freePort();
     this.address = `127.0.0.1:${port}`;
-    this.#node = await startNode(this.#env(), {
+    this.#node = await startNode(createNodeEnv({ log: SILENT_LOG }), {
       workdir,
       clusterId: 'test',
       storeId: 1,

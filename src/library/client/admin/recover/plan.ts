@@ -45,7 +45,6 @@ export interface RecoveryPlan {
   readonly clusterId: string;
   /** The cluster's identity, or the one that the recovery gives to an upgraded cluster that has none yet. */
   readonly identity: string;
-  /** The cluster version before the recovery, which raises a version of 1 to 2. */
   readonly clusterVersion: number;
   readonly lostStores: readonly number[];
   readonly survivors: readonly StoreAddress[];

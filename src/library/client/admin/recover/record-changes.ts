@@ -1,39 +1,27 @@
 /** The changes that a recovery makes to the cluster record. PD and the clients learn of them from the survivors. */
 
-import {
-  CLUSTER_VERSION_OF_PROTOCOL_4,
-  type ClusterRecord,
-  mergeRecords,
-} from '../../../../cluster/rpc/messages/cluster-record.js';
+import { VERSIONS } from '../../../../base/features.js';
+import { type ClusterRecord, LEGACY_RECORD, mergeRecords } from '../../../../cluster/rpc/messages/cluster-record.js';
 import { abandonedAfterLoss } from '../../../../cluster/rpc/messages/restore-state.js';
 import type { StoreAddress } from '../../../../cluster/rpc/messages/status.js';
 import type { AdminSession } from '../admin-session.js';
 import type { RecoveryPlan } from './plan.js';
 import { onEach, sendStep, type Survivors } from './survivors.js';
 
-/**
- * Stores the ban on every survivor, together with cluster version 2. `nokv cluster upgrade` needs all stores, so a
- * cluster that has lost some at version 1 can get there in no other way. The version also locks out lost stores of an
- * older release, which know no bans.
- * @throws as `sendStep`
- */
+/** Stores the ban on every survivor. @throws as `sendStep` */
 export async function banStores(
   session: AdminSession,
-  { record, stores }: Survivors,
+  { record, stores, lacksIdentity }: Survivors,
   plan: RecoveryPlan,
 ): Promise<void> {
   const identity = Number.parseInt(plan.identity, 16);
-  if (record.version < CLUSTER_VERSION_OF_PROTOCOL_4) {
+  if (lacksIdentity) {
     // The identity precedes the ban, after which the first region drops its lost members and could agree on another
     // one. The stores get it one by one, so that the first store decides between two operators with different plans.
     for (const store of stores) await sendStep(session, store, { step: 'identify', identity });
   }
-  const ban = {
-    ...record,
-    identity,
-    version: CLUSTER_VERSION_OF_PROTOCOL_4,
-    bannedStores: plan.lostStores,
-  };
+  // If no survivor has received the record of its cluster, they get the one of a cluster without settings.
+  const ban = { ...LEGACY_RECORD, identity, version: VERSIONS.cluster.oldest, bannedStores: plan.lostStores };
   await share(session, stores, mergeRecords(record, ban));
 }
 

@@ -6,12 +6,7 @@
 import { NokvError } from '../../../../base/errors.js';
 import { gapsBetween } from '../../../../base/key-range.js';
 import { addressOf } from '../../../../cluster/rpc/address.js';
-import {
-  CLUSTER_VERSION_MIN,
-  CLUSTER_VERSION_OF_PROTOCOL_4,
-  type ClusterRecord,
-  mergeRecords,
-} from '../../../../cluster/rpc/messages/cluster-record.js';
+import { type ClusterRecord, mergeRecords } from '../../../../cluster/rpc/messages/cluster-record.js';
 import type { RecoverResult, RecoverStep } from '../../../../cluster/rpc/messages/recover.js';
 import type { NodeStatus, StoreAddress } from '../../../../cluster/rpc/messages/status.js';
 import { isOutdatedNode } from '../../../../cluster/rpc/net/protocol-version.js';
@@ -24,6 +19,8 @@ export interface Survivors {
   readonly clusterId: string;
   /** The merged records of the survivors. */
   readonly record: ClusterRecord;
+  /** True if one of `stores` does not know the identity of the cluster. */
+  readonly lacksIdentity: boolean;
   /** The stores that belong to the cluster and answer, by ascending id. */
   readonly stores: readonly StoreAddress[];
   /** The ids of all stores that a node or PD mentions, lost ones included. */
@@ -76,7 +73,8 @@ export async function findSurvivors(
       retryable: true,
     });
   }
-  if (record.version < CLUSTER_VERSION_OF_PROTOCOL_4) record = mergeRecords(record, await upgradableRecord(session));
+  // PD may know an identity that no survivor has learned yet.
+  if (record.identity === 0) record = mergeRecords(record, (await readSettings(session)).record);
   // A store that has just joined with an empty disk knows neither the cluster's identity nor any of its rows.
   const members = [...running.values()].filter(
     ({ record: own, status }) => own.identity !== 0 || status.regions.some(({ rangeVersion }) => rangeVersion > 0),
@@ -85,6 +83,7 @@ export async function findSurvivors(
   return {
     clusterId: members[0]?.status.clusterId ?? '',
     record,
+    lacksIdentity: members.some((member) => member.record.identity === 0),
     stores: stores.sort((a, b) => a.storeId - b.storeId),
     known,
     unidentified,
@@ -138,19 +137,6 @@ async function readRegistry(session: AdminSession, relays: readonly StoreAddress
     if (error instanceof NokvError || error instanceof AggregateError) return undefined;
     throw error;
   }
-}
-
-/**
- * Returns the merged records of all nodes, because PD may know an identity that no survivor has learned yet.
- * @throws NokvError NOKV_REFUSED if a node runs a release that the raised cluster version would lock out
- */
-async function upgradableRecord(session: AdminSession): Promise<ClusterRecord> {
-  const { nodes, record } = await readSettings(session);
-  const older = nodes.find(({ versionMax }) => versionMax === CLUSTER_VERSION_MIN);
-  if (older === undefined) return record;
-  throw new NokvError('NOKV_REFUSED', `Cannot recover: ${older.name} at ${older.address} runs an older version`, {
-    hint: 'Restart all surviving stores and PD members with this release; see docs/operations/disasters.md',
-  });
 }
 
 /** Returns the stores that answer, and the ids of all stores that any node mentions. */

@@ -6,7 +6,6 @@
 
 import type { Prng } from '../../../../base/prng.js';
 import { type ClusterClient, connectWithEnv } from '../../../../library/client/index.js';
-import { pick } from '../../pick.js';
 import type { Plan } from '../../plan.js';
 import { attempt, insist } from '../../retry.js';
 import type { Scenario, SeedOptions } from '../../run.js';
@@ -34,7 +33,6 @@ function drawAtomicPlan(random: Prng, options: SeedOptions): Plan {
   return {
     ...drawSitePlan(random, options),
     knobs: {
-      firstClusterVersion: pick(random, 2, 3),
       ...(random.chance(1, 8) ? { outputBytesMax: 0 } : {}),
       ...(random.chance(1, 8) ? { deduplicatedWritesMax: 20 } : {}),
     },

@@ -3,29 +3,13 @@
  * test.
  */
 
-import { ClusterAdmin } from '../../../../library/client/admin/cluster-admin.js';
 import { RedisError } from '../../../../redis/protocol/reply.js';
-import { attempt, insist } from '../../retry.js';
+import { attempt } from '../../retry.js';
 import { Violation } from '../../violation.js';
 import { type Site } from './site.js';
 import { linksBetween, slowStoreLinks, storeAddresses } from './strikes.js';
 
 export type Drill = (site: Site) => Promise<void>;
-
-const executions = ({ run }: Site): number => run.hooks.branches['commands run at the leader'];
-
-/** The cluster starts at version 1, whose stores may be too old to apply the entry of an `execute` call. */
-export const upgrade: Drill = async (site) => {
-  const client = await site.connect(0);
-  await site.call(client, 'SET', 'a-version', '1');
-  if (executions(site) > 0) throw new Violation('older-nodes', 'a command ran at the leader of a cluster of version 1');
-  const admin = new ClusterAdmin(site.run.cluster.addresses, { env: site.env });
-  await insist(site.env, () => admin.raiseVersion());
-  const write = async (): Promise<void> => {
-    for (; executions(site) === 0; await site.sleep(200)) await site.call(client, 'SET', 'a-version', '2');
-  };
-  await site.within(10_000, 'no command runs at the leader after the upgrade', write());
-};
 
 /** A snapshot must not show a later write in one region without an earlier write in another. */
 const snapshotOrder: Drill = async (site) => {

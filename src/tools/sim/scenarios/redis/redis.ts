@@ -5,13 +5,12 @@
  */
 
 import type { Prng } from '../../../../base/prng.js';
-import { pick } from '../../pick.js';
 import type { Plan } from '../../plan.js';
 import type { Scenario, SeedOptions } from '../../run.js';
 import { violationOf } from '../../violation.js';
 import { Appenders } from './appenders.js';
 import { largeCollections } from './collections.js';
-import { DRILLS, unappliedAtElection, upgrade } from './drills.js';
+import { DRILLS, unappliedAtElection } from './drills.js';
 import { GATEWAY_DRILLS } from './gateway-drills.js';
 import { JobQueue } from './job-queue.js';
 import { largeReads } from './large-reads.js';
@@ -39,7 +38,6 @@ function drawRedisPlan(random: Prng, options: SeedOptions): Plan {
     ...drawSitePlan(random, options),
     knobs: {
       ...LARGE_WRITE_KNOBS,
-      firstClusterVersion: pick(random, 1, 3),
       ...(random.chance(1, 4) ? { outputBytesMax: 0 } : {}),
       ...(random.chance(1, 8) ? { deduplicatedWritesMax: 20 } : {}),
     },
@@ -48,12 +46,9 @@ function drawRedisPlan(random: Prng, options: SeedOptions): Plan {
 
 async function script(site: Site): Promise<void> {
   const { run } = site;
-  const { cluster, plan } = run;
+  const { cluster } = run;
   await site.call(await site.connect(0), 'MSET', 'a-ready', '1', 'z-ready', '1');
   cluster.endBootstrap();
-  if (plan.knobs.firstClusterVersion === 1) await upgrade(site);
-  // Each gateway learns of an upgrade by itself.
-  await site.sleep(plan.knobs.firstClusterVersion === 1 ? 2000 : 0);
   const choice = run.world.random('gateway drills');
   for (const drill of GATEWAY_DRILLS) if (choice.chance(1, 4)) await drill(site);
   // Drills vary little between seeds, so each seed runs only some.

@@ -21,13 +21,13 @@ import { text } from '../../../../support/utf8.js';
 import { tableOf } from '../../../../tools/cluster-backup/plain-tables.js';
 import { linesOfCluster, sampleRows, writeBackup } from '../../../../tools/cluster-backup/restore-fixture.js';
 
-/** While this is set, a cluster starts as one of an earlier release: at version 1, and with no identity. */
+/** While this is set, a cluster starts as one that was upgraded from release 0.4, and finds no identity. */
 const past = vi.hoisted(() => ({ isLegacy: false }));
 
 vi.mock('../../../../../src/cluster/rpc/messages/cluster-record.js', async (original) => {
   const records = await original<typeof Records>();
   const newClusterRecord: typeof records.newClusterRecord = (identity) =>
-    past.isLegacy ? records.LEGACY_RECORD : records.newClusterRecord(identity);
+    past.isLegacy ? { ...records.LEGACY_RECORD, version: 4 } : records.newClusterRecord(identity);
   return { ...records, newClusterRecord };
 });
 
@@ -64,7 +64,7 @@ class LosingWorld extends SimulatedCluster {
   }
 }
 
-it('gives a cluster of version 1 an identity and version 2 together with the ban', async () => {
+it('gives a cluster without an identity one before the ban', async () => {
   past.isLegacy = true;
   const world = await new LosingWorld({ cuts: ['m'], stores: [1, 2, 3, 4, 5], times }).start();
   const rows = ['a', 'z'].map((key) => ({ type: 'put', key, value: 'old' }) as const);
@@ -73,7 +73,6 @@ it('gives a cluster of version 1 an identity and version 2 together with the ban
   world.loseAllBut(1, 2);
   past.isLegacy = false;
   const plan = await world.recover();
-  expect(plan.clusterVersion).toBe(1);
   const db = await world.connect();
   expect((await world.settled(db.getMany(['a', 'z']))).map(text)).toEqual(['old', 'old']);
   await world.settled(db.batch(rows));
@@ -82,7 +81,7 @@ it('gives a cluster of version 1 an identity and version 2 together with the ban
   for (const node of [...world.nodes.values(), world.pd]) {
     expect(node?.cluster.record).toMatchObject({
       identity,
-      version: 2,
+      version: 4,
       isolation: 'snapshot',
       bannedStores: [3, 4, 5],
     });
