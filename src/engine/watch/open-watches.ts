@@ -65,7 +65,7 @@ export class OpenWatches {
     try {
       // In a member, this call also catches up with the writes that the owner has made visible.
       watch.visibleEnd();
-      this.#parts.unqueued.run?.seal();
+      this.#parts.unqueued.callGroup?.seal();
       return this.#parts.untilPlacedSynced() ?? this.#parts.untilSynced();
     } catch (error) {
       if (!(error instanceof NokvError)) throw error;

@@ -9,8 +9,8 @@ import type { LoneAttempt } from '../concurrency/modify.js';
 import type { PlainWriter } from '../core/remote-writer.js';
 
 /** Calls that will share a batch. A put or a delete without a condition joins them through `write`. */
-export interface OpenRun extends Pick<PlainWriter, 'write'> {
-  /** Queues the batch. Every write that does not join the run calls this first. */
+export interface OpenCallGroup extends Pick<PlainWriter, 'write'> {
+  /** Queues the batch. Every write that does not join the call group calls this first. */
   seal(): void;
 }
 
@@ -21,14 +21,16 @@ export interface RunningClear {
 }
 
 export class UnqueuedWrites {
-  run: OpenRun | undefined = undefined;
-  /** The open stand-in of a `modify`, which cannot detect conflicts. A run and a stand-in never exist together. */
+  callGroup: OpenCallGroup | undefined = undefined;
+  /**
+   * The open stand-in of a `modify`, which cannot detect conflicts. A call group and a stand-in never exist together.
+   */
   lone: LoneAttempt | undefined = undefined;
   readonly clears = new Set<RunningClear>();
 
   /** Every call that is about to use the write queue calls this first. */
   beforeWrite(): void {
-    this.run?.seal();
+    this.callGroup?.seal();
     this.lone?.promote();
   }
 

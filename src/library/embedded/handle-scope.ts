@@ -65,7 +65,7 @@ export class HandleScope {
     for (const end of this.#resources.values()) end();
     this.#resources.clear();
     this.db.openWatches.endAll();
-    shared.parts.unqueued.run?.seal();
+    shared.parts.unqueued.callGroup?.seal();
     for (const hold of [...shared.parts.holds]) if (this.#holds.has(hold)) hold.release();
     return runAll('Cannot close cleanly: see errors', [
       // A program may exit after `close`, while the handles of replaced modules keep the database open.

@@ -108,7 +108,7 @@ class MemberDb extends BackendDb {
 
   override settle(): Promise<void> {
     return this.openWatches.settle(async () => {
-      this.parts.unqueued.run?.seal();
+      this.parts.unqueued.callGroup?.seal();
       if (!this.isClosed) await this.#member.writer?.call('settle', undefined);
     });
   }

@@ -45,9 +45,9 @@ export const FLAG_URGENT = 2;
 export const FLAG_RENEWAL = 4;
 export const FLAG_VALIDATED = 8;
 export const FLAG_MAY_RETRY = 16;
-/** The operations are the rows of a run (runs.ts), from which the owner derives the batch. */
-export const FLAG_RUN = 32;
-/** The run is one mixed batch, which takes effect entirely or not at all. */
+/** The operations are the rows of a call group (call-groups.ts), from which the owner derives the batch. */
+export const FLAG_CALL_GROUP = 32;
+/** The call group is one mixed batch, which takes effect entirely or not at all. */
 export const FLAG_ATOMIC = 64;
 /** The write has the durability DEFERRED (base/arguments/checks.ts). An owner of 0.10.0 gets FLAG_DISK. */
 export const FLAG_DEFERRED = 128;

@@ -7,7 +7,7 @@ import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { Channel, FRAME_BYTES_MAX } from '../../../src/library/multi-process/channel.js';
 import {
   FLAG_ATOMIC,
-  FLAG_RUN,
+  FLAG_CALL_GROUP,
   HELLO,
   KIND_CALL,
   KIND_HELLO,
@@ -77,14 +77,14 @@ test('the write from which the malformed ones differ is accepted', async () => {
 
 const USERS = '["","users","utf8","json"]';
 const GOOD_RUN = {
-  flags: FLAG_RUN,
+  flags: FLAG_CALL_GROUP,
   number: 1,
   description: USERS,
   rows: 1,
   key: storedKey(['users', '\0r'], 'a'),
 };
 
-function writeRun(channel: Channel, fields: Partial<typeof GOOD_RUN>): void {
+function writeCallGroup(channel: Channel, fields: Partial<typeof GOOD_RUN>): void {
   const { flags, number, description, rows, key } = { ...GOOD_RUN, ...fields };
   const writer = channel.begin(KIND_WRITE);
   for (const one of [1, 0, flags, 0, 1, number]) writer.varint(one);
@@ -99,7 +99,7 @@ test('the run from which the malformed ones differ is accepted', async () => {
   const machine = new LocalMachine();
   const users = await defineUsers((await machine.open()).db as never);
   const { channel, end } = await connect(machine);
-  writeRun(channel, {});
+  writeCallGroup(channel, {});
   await machine.quiet();
   expect([end.isClosed, users.has('a')]).toEqual([false, true]);
 });
@@ -118,14 +118,17 @@ test.each<[string, (peer: Peer) => unknown]>([
   ['a delete with a value', ({ channel }) => write(channel, { kind: KIND_DELETE })],
   ['a range that leaves its family', ({ channel }) => write(channel, { kind: KIND_RANGE_DELETE })],
   ['a TTL without an expiry time', ({ channel }) => write(channel, { rest: [2, 5, 0] })],
-  ['an urgent atomic run', ({ channel }) => writeRun(channel, { flags: FLAG_RUN | FLAG_ATOMIC | 2 })],
-  ['an urgent run', ({ channel }) => writeRun(channel, { flags: FLAG_RUN | 2 })],
-  ['a run with an unknown collection', ({ channel }) => writeRun(channel, { number: 2 })],
-  ['a run with a bad description', ({ channel }) => writeRun(channel, { description: '[1' })],
-  ['a run with a bad encoding', ({ channel }) => writeRun(channel, { description: USERS.replace('json', 'utf8') })],
-  ['a run with too few rows', ({ channel }) => writeRun(channel, { rows: 2 })],
-  ['a run with too many rows', ({ channel }) => writeRun(channel, { rows: 0 })],
-  ['a run with a foreign row', ({ channel }) => writeRun(channel, { key: storedKey(['other', '\0r'], 'a') })],
+  ['an urgent atomic run', ({ channel }) => writeCallGroup(channel, { flags: FLAG_CALL_GROUP | FLAG_ATOMIC | 2 })],
+  ['an urgent run', ({ channel }) => writeCallGroup(channel, { flags: FLAG_CALL_GROUP | 2 })],
+  ['a run with an unknown collection', ({ channel }) => writeCallGroup(channel, { number: 2 })],
+  ['a run with a bad description', ({ channel }) => writeCallGroup(channel, { description: '[1' })],
+  [
+    'a run with a bad encoding',
+    ({ channel }) => writeCallGroup(channel, { description: USERS.replace('json', 'utf8') }),
+  ],
+  ['a run with too few rows', ({ channel }) => writeCallGroup(channel, { rows: 2 })],
+  ['a run with too many rows', ({ channel }) => writeCallGroup(channel, { rows: 0 })],
+  ['a run with a foreign row', ({ channel }) => writeCallGroup(channel, { key: storedKey(['other', '\0r'], 'a') })],
   ['a frame beyond the limit', ({ end }) => end.write(Buffer.alloc(8, 0xff))],
   ['a wrong checksum', ({ end }) => end.write(Uint8Array.of(2, 0, 0, 0, 1, 0, 0, 0, 4, 1))],
 ])('%s closes only its own connection, and writes nothing', async (_name, send) => {

@@ -18,7 +18,7 @@ import type { CollectionKeys } from '../collection-keys.js';
 import type { ByteRange, DirectAccess } from '../host.js';
 import type { CollectionWrites } from '../write/collection-writes.js';
 import type { MixedBatch, Write } from '../write/writes.js';
-import { RunBuilder } from './run-builder.js';
+import { CallGroupBuilder } from './call-group-builder.js';
 
 const NOTHING = (): undefined => undefined;
 
@@ -31,7 +31,7 @@ interface HeldCall {
 
 export class EmbeddedWrites implements CollectionWrites, RunningClear {
   readonly #parts: DbParts;
-  readonly #runs: RunBuilder;
+  readonly #groups: CallGroupBuilder;
   /** The range of the running clear. */
   #clearing: EncodedRange | undefined = undefined;
   readonly #held = new Fifo<HeldCall>();
@@ -42,7 +42,7 @@ export class EmbeddedWrites implements CollectionWrites, RunningClear {
 
   constructor(parts: DbParts) {
     this.#parts = parts;
-    this.#runs = RunBuilder.of(parts);
+    this.#groups = CallGroupBuilder.of(parts);
   }
 
   get isClearing(): boolean {
@@ -53,10 +53,10 @@ export class EmbeddedWrites implements CollectionWrites, RunningClear {
     if (keys.host.open.isClosed) throw new ClosedError('write');
     const { unqueued } = this.#parts;
     const call = { keys, writes };
-    if (unqueued.clears.size === 0) return this.#runs.add(call, durability);
+    if (unqueued.clears.size === 0) return this.#groups.add(call, durability);
     const written = this.#inOrder(
       () => this.#dependsOnClear(keys, writes),
-      async () => this.#runs.add(call, durability),
+      async () => this.#groups.add(call, durability),
     );
     return durability === undefined ? written : unqueued.afterClears(written, { durability });
   }
@@ -70,7 +70,7 @@ export class EmbeddedWrites implements CollectionWrites, RunningClear {
     const operations = checkOperations(plain, env.clock.nowMs());
     // This validates the keys.
     for (const operation of operations) key.encode(operation.family, operation.key);
-    const add = (): Promise<void> => this.#runs.addAtomic([...defined, ...operations], durability);
+    const add = (): Promise<void> => this.#groups.addAtomic([...defined, ...operations], durability);
     if (unqueued.clears.size === 0) return add();
     const written = this.#inOrder(
       () => defined.some(({ keys, writes }, i) => (queues[i] as EmbeddedWrites).#dependsOnClear(keys, writes)),
@@ -98,18 +98,18 @@ export class EmbeddedWrites implements CollectionWrites, RunningClear {
   }
 
   settled(): Promise<void> | undefined {
-    return this.isClearing ? this.#cleared.then(() => this.#runs.settled()) : this.#runs.settled();
+    return this.isClearing ? this.#cleared.then(() => this.#groups.settled()) : this.#groups.settled();
   }
 
   sync(): Promise<void> {
-    return (this.#synced ??= this.#cleared.then(() => this.#runs.sync()).catch(failedToSync));
+    return (this.#synced ??= this.#cleared.then(() => this.#groups.sync()).catch(failedToSync));
   }
 
   syncAfter(ended: Promise<void>): void {
     const { clears } = this.#parts.unqueued;
     let synced: Promise<void> | undefined;
     const held: RunningClear = {
-      sync: () => (synced ??= ended.then(() => this.#runs.sync()).catch(failedToSync)),
+      sync: () => (synced ??= ended.then(() => this.#groups.sync()).catch(failedToSync)),
     };
     clears.add(held);
     void ended.then(() => clears.delete(held));
@@ -149,7 +149,7 @@ export class EmbeddedWrites implements CollectionWrites, RunningClear {
     this.#clearing = rangeToClear(range);
     clears.add(this);
     try {
-      await this.#runs.settled();
+      await this.#groups.settled();
       await steps();
     } finally {
       this.#clearing = undefined;

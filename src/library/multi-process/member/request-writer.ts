@@ -20,16 +20,17 @@ import type { RemoteCommit, RemoteWriter } from '../../../engine/core/remote-wri
 import { KeyBuffer } from '../../../engine/key.js';
 import type { DbParts } from '../../../engine/parts.js';
 import { UsedFormats } from '../../encoding/conflict-key.js';
-import type { Refusals, Run, RunSender } from '../../indexes/embedded/run.js';
+import type { CallGroup, CallGroupSender, Refusals } from '../../indexes/embedded/call-group.js';
+import { decodeRefusals, operationsOf, writeCalls } from '../call-groups.js';
 import { type ArgumentOf, type CallName, CALLS, type CallType, type ResultOf } from '../calls.js';
 import { endOperations, itemsOf, type KeySets, writeKeySets, writeOperation } from '../operations.js';
 import {
   FLAG_ATOMIC,
+  FLAG_CALL_GROUP,
   FLAG_DEFERRED,
   FLAG_DISK,
   FLAG_MAY_RETRY,
   FLAG_RENEWAL,
-  FLAG_RUN,
   FLAG_URGENT,
   FLAG_VALIDATED,
   KIND_CALL,
@@ -39,7 +40,6 @@ import {
   REQUEST_ITEMS_MAX,
   violation,
 } from '../protocol.js';
-import { decodeRefusals, operationsOf, writeCalls } from '../runs.js';
 import { type Priority, Request, type Requests, resultOf } from './requests.js';
 import { GrantedTurns } from './turns.js';
 
@@ -48,8 +48,8 @@ const SHARED_BYTES_MAX = 64 * KIB;
 const SHARED_BATCH_OPERATIONS_MAX = 64;
 const SCRATCH_BYTES = 4 * SHARED_BYTES_MAX;
 const EMPTY_CALLS_PER_TURN = 32;
-/** Keeps about 2,000 rows of runs in flight, because the renewal of a lock cannot pass those that are in the socket. */
-const RUN_ROW_WEIGHT = 2 * KIB;
+/** Keeps about 2,000 grouped rows in flight, because the renewal of a lock cannot pass those in the socket. */
+const GROUPED_ROW_WEIGHT = 2 * KIB;
 const NO_TURN = 0;
 
 function flagOf(durability: WriteDurability): number {
@@ -57,7 +57,7 @@ function flagOf(durability: WriteDurability): number {
   return durability === DEFERRED ? FLAG_DEFERRED : 0;
 }
 
-export class RequestWriter implements RemoteWriter, RunSender {
+export class RequestWriter implements RemoteWriter, CallGroupSender {
   readonly isRemote = true;
   readonly turnBudget: TurnBudget;
   readonly turns: GrantedTurns;
@@ -177,14 +177,14 @@ export class RequestWriter implements RemoteWriter, RunSender {
     return request.value;
   }
 
-  writeRun({ parts, calls, waitingBytes, isAtomic }: Run, durability: WriteDurability): Promise<Refusals> {
+  writeCallGroup({ parts, calls, waitingBytes, isAtomic }: CallGroup, durability: WriteDurability): Promise<Refusals> {
     const operations = operationsOf(calls, parts.env.clock.nowMs());
     mustFit(operations.length);
     const body = this.#begin(operations);
     body.varint(NO_TURN);
     const collections = writeCalls(body, calls);
-    const request = this.#endWrite(operations, flagOf(durability) | FLAG_RUN | (isAtomic ? FLAG_ATOMIC : 0));
-    request.weight = operations.length * RUN_ROW_WEIGHT;
+    const request = this.#endWrite(operations, flagOf(durability) | FLAG_CALL_GROUP | (isAtomic ? FLAG_ATOMIC : 0));
+    request.weight = operations.length * GROUPED_ROW_WEIGHT;
     request.exemptBytes = body.length - waitingBytes;
     return this.#add(request).promise.then(() => {
       const refusals = decodeRefusals(request.value);

@@ -1,4 +1,4 @@
-/** The defined collections that the runs of members have named recently. Each caches its decoded definition. */
+/** The defined collections that the call groups of members have named recently. Each caches its decoded definition. */
 
 import { CollectionLayout } from '../../indexes/collection-keys.js';
 

@@ -28,16 +28,17 @@ import { conflictOn } from '../../../engine/shown-key.js';
 import { resolveBatch } from '../../../engine/write/resolve-batch.js';
 import type { WriteGroup } from '../../../engine/write/write-group.js';
 import type { WriteQueue } from '../../../engine/write/write-queue.js';
-import { Run } from '../../indexes/embedded/run.js';
+import { CallGroup } from '../../indexes/embedded/call-group.js';
+import { encodeRefusals, readCallGroup } from '../call-groups.js';
 import { itemsOf, type KeySets, readKeySets, readOperations } from '../operations.js';
 import {
   type Conflict,
   FLAG_ATOMIC,
+  FLAG_CALL_GROUP,
   FLAG_DEFERRED,
   FLAG_DISK,
   FLAG_MAY_RETRY,
   FLAG_RENEWAL,
-  FLAG_RUN,
   FLAG_URGENT,
   FLAG_VALIDATED,
   KIND_BLOCKING,
@@ -48,7 +49,6 @@ import {
   writeFailure,
 } from '../protocol.js';
 import { beginReceipt, receiptPut, writeInDoubt } from '../receipts.js';
-import { encodeRefusals, readRun } from '../runs.js';
 import { Collections } from './collections.js';
 import type { OpenRequest, ConnectedMember, Step } from './connected-member.js';
 import type { Publisher } from './publisher.js';
@@ -154,9 +154,12 @@ class Write implements Step, BatchGuard<WriteGroup> {
   readonly #turn: Turn | undefined;
   readonly #validation: Validation | undefined;
   readonly #operations: readonly BatchOperation[];
-  /** Set if the operations are the rows of a run, which the batch is derived from. */
-  readonly #run: Run | undefined;
-  /** The operations that the run had when it first met a turn. A turn is only advice, so they need not be current. */
+  /** Set if the operations are the rows of a call group, which the batch is derived from. */
+  readonly #callGroup: CallGroup | undefined;
+  /**
+   * The operations that the call group had when it first met a turn. A turn is only advice, so they need not be
+   * current.
+   */
   #expected: readonly BatchOperation[] | undefined;
   /** The write waits only for the turns that are older than this. */
   #age = Infinity;
@@ -181,10 +184,13 @@ class Write implements Step, BatchGuard<WriteGroup> {
         : undefined;
     const keys = this.#validation === undefined ? 0 : itemsOf(this.#validation.sets);
     const isAtomic = (this.#flags & FLAG_ATOMIC) !== 0;
-    const run = this.#flags & FLAG_RUN ? readRun(reader, writes.collections.of, isAtomic) : undefined;
-    this.#run = run && new Run(writes.parts, run.calls, isAtomic);
-    this.#operations = run?.operations ?? readOperations(reader, REQUEST_ITEMS_MAX - keys);
-    if ((run !== undefined || isAtomic) && (this.#flags & ~(FLAG_DISK | FLAG_ATOMIC)) !== FLAG_RUN) reader.ok = false;
+    const callGroup =
+      this.#flags & FLAG_CALL_GROUP ? readCallGroup(reader, writes.collections.of, isAtomic) : undefined;
+    this.#callGroup = callGroup && new CallGroup(writes.parts, callGroup.calls, isAtomic);
+    this.#operations = callGroup?.operations ?? readOperations(reader, REQUEST_ITEMS_MAX - keys);
+    if ((callGroup !== undefined || isAtomic) && (this.#flags & ~(FLAG_DISK | FLAG_ATOMIC)) !== FLAG_CALL_GROUP) {
+      reader.ok = false;
+    }
     if (this.#flags & FLAG_DEFERRED && !hasFeature('member', member.version, 'unsyncedReads')) reader.ok = false;
     if (!reader.ok || this.#slot >= SLOTS_MAX) throw violation('a malformed write');
     this.#writes = writes;
@@ -229,7 +235,7 @@ class Write implements Step, BatchGuard<WriteGroup> {
     if (this.#flags & FLAG_RENEWAL) return false;
     const { turns, queue, parts } = this.#writes;
     // A turn may cover an index entry but not its row.
-    if (!turns.isEmpty) this.#expected ??= this.#run?.derive(queue.pending, parts.env.clock.nowMs());
+    if (!turns.isEmpty) this.#expected ??= this.#callGroup?.derive(queue.pending, parts.env.clock.nowMs());
     this.#age = Math.min(this.#age, this.#turn?.age ?? turns.nextAge);
     const blocker = turns.findBlocker(this.#expected ?? this.#operations, this.#age);
     if (blocker?.member === this.#member && !blocker.isReported) {
@@ -271,11 +277,11 @@ class Write implements Step, BatchGuard<WriteGroup> {
     const durability = durabilityIn(this.#flags);
     try {
       let written: Promise<void>;
-      if (this.#run === undefined) {
+      if (this.#callGroup === undefined) {
         const room = receiptPut(this.#member.receiptKey(this.#slot), RECEIPT_ROOM);
         written = queue.writeBatch([...receipts, ...this.#operations, room], parts.key, durability, this);
       } else {
-        written = queue.writeDerived(this.#batchOf(this.#run, receipts), parts.key, durability);
+        written = queue.writeDerived(this.#batchOf(this.#callGroup, receipts), parts.key, durability);
       }
       this.#hasStalled = queue.waiting > 0;
       written.then(this.#onWritten, this.#onFailure);
@@ -300,21 +306,21 @@ class Write implements Step, BatchGuard<WriteGroup> {
     return complete;
   }
 
-  /** The receipt stores the refusals of the run, so that they survive a takeover. */
-  #batchOf(run: Run, receipts: readonly BatchOperation[]): DerivedBatch<WriteGroup> {
+  /** The receipt stores the refusals of the call group, so that they survive a takeover. */
+  #batchOf(callGroup: CallGroup, receipts: readonly BatchOperation[]): DerivedBatch<WriteGroup> {
     const batch = {
       // The windows of the members bound the work of a turn, so the queue needs no pause.
       rows: 0,
       waitingBytes: this.#openRequest.bytes,
       isDelete: false,
       derive: (pending: PendingGroups<WriteGroup>, nowMs: number): BatchOperation[] => {
-        const operations = run.derive(pending, nowMs);
+        const operations = callGroup.derive(pending, nowMs);
         batch.isDelete = !operations.some(isPut);
-        this.#stored = encodeRefusals(run.refusals);
+        this.#stored = encodeRefusals(callGroup.refusals);
         operations.push(...receipts, this.#receipt());
         return operations;
       },
-      refusePuts: (error: Error): boolean => run.refusePuts(error),
+      refusePuts: (error: Error): boolean => callGroup.refusePuts(error),
       placed: (lastSeq: number): void => this.placed(lastSeq),
     };
     return batch;

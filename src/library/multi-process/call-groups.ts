@@ -1,4 +1,4 @@
-/** Encodes a run of calls to defined collections (indexes/embedded/run.ts), and its refusals. */
+/** Encodes a group of calls to defined collections (indexes/embedded/call-group.ts), and its refusals. */
 
 import { ByteReader } from '../../base/bytes/byte-reader.js';
 import { ByteWriter } from '../../base/bytes/byte-writer.js';
@@ -10,20 +10,20 @@ import { type BatchOperation, expiryAt, readsRow } from '../../engine/batch.js';
 import { KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE, NO_EXPIRY } from '../../engine/entry.js';
 import { encodeKey, FAMILY_DEFAULT, userKeyOf } from '../../engine/key.js';
 import type { CollectionLayout } from '../indexes/collection-keys.js';
-import { isDefinedCall, type Refusals, type RunCall } from '../indexes/embedded/run.js';
+import { type GroupedCall, isDefinedCall, type Refusals } from '../indexes/embedded/call-group.js';
 import { fixedExpiry, rangeWrite, type Write } from '../indexes/write/writes.js';
 import { readOperations } from './operations.js';
 import { readFailure, REQUEST_ITEMS_MAX, writeFailure } from './protocol.js';
 
 const CALLS_MAX = 4096;
 /**
- * Stands for the collection of a plain write. The defined collections of a run are numbered from 1, in the order of
- * their first calls.
+ * Stands for the collection of a plain write. The defined collections of a call group are numbered from 1, in the order
+ * of their first calls.
  */
 const PLAIN = 0;
 
 /** Returns the rows of all calls as operations, without index entries. */
-export function operationsOf(calls: readonly RunCall[], nowMs: number): BatchOperation[] {
+export function operationsOf(calls: readonly GroupedCall[], nowMs: number): BatchOperation[] {
   const operations: BatchOperation[] = [];
   for (const call of calls) {
     if (!isDefinedCall(call)) operations.push(call);
@@ -48,7 +48,7 @@ function operationOf({ key, end, value, expiry, keepsExpiry, condition }: Write,
 }
 
 /** Writes the list of calls, which the operations must follow. Returns the collections that the list names. */
-export function writeCalls(writer: ByteWriter, calls: readonly RunCall[]): CollectionLayout[] {
+export function writeCalls(writer: ByteWriter, calls: readonly GroupedCall[]): CollectionLayout[] {
   const collections: CollectionLayout[] = [];
   writer.varint(calls.length);
   for (const call of calls) {
@@ -65,11 +65,11 @@ export function writeCalls(writer: ByteWriter, calls: readonly RunCall[]): Colle
 }
 
 /** Reads the list of calls, and the operations. `collectionOf` returns undefined for a malformed description. */
-export function readRun(
+export function readCallGroup(
   reader: ByteReader,
   collectionOf: (description: string) => CollectionLayout | undefined,
   isAtomic: boolean,
-): { readonly calls: RunCall[]; readonly operations: readonly BatchOperation[] } {
+): { readonly calls: GroupedCall[]; readonly operations: readonly BatchOperation[] } {
   const count = reader.read();
   const collections: (CollectionLayout | undefined)[] = [undefined];
   const listed: { keys: CollectionLayout | undefined; rows: number }[] = [];
@@ -86,7 +86,7 @@ export function readRun(
     total += rows;
   }
   const operations = readOperations(reader, Math.min(total, REQUEST_ITEMS_MAX), total);
-  const calls: RunCall[] = [];
+  const calls: GroupedCall[] = [];
   let at = 0;
   for (const { keys, rows } of reader.ok ? listed : []) {
     const writes: Write[] = [];

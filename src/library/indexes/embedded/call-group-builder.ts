@@ -1,8 +1,8 @@
 /**
- * Gathers the calls of one database into runs (run.ts). A call to a defined collection opens a run, and later calls to
- * any defined collection join it, as do unconditional plain puts and deletes. A microtask or any other write seals the
- * run, which gives it its place in the write queue. So all writes keep the order of their calls, and a burst takes one
- * place for many calls even if they alternate between collections.
+ * Gathers the calls of one database into call groups (call-group.ts). A call to a defined collection opens a group, and
+ * later calls to any defined collection join it, as do unconditional plain puts and deletes. A microtask or any other
+ * write seals the group, which gives it its place in the write queue. So all writes keep the order of their calls, and
+ * a burst takes one place for many calls even if they alternate between collections.
  */
 
 import type { Durability } from '../../../base/arguments/types.js';
@@ -15,27 +15,34 @@ import type { RemoteWriter } from '../../../engine/core/remote-writer.js';
 import { decodeUserKey, type KeyBuffer, userKeyLength } from '../../../engine/key.js';
 import type { DbParts } from '../../../engine/parts.js';
 import { type ConditionalWrite, explainCondition } from '../../../engine/shown-key.js';
-import type { OpenRun } from '../../../engine/write/unqueued-writes.js';
+import type { OpenCallGroup } from '../../../engine/write/unqueued-writes.js';
 import type { WriteQueue } from '../../../engine/write/write-queue.js';
 import { hasRange } from '../write/range-deletes.js';
-import { type DefinedCall, isDefinedCall, type Refusals, Run, type RunCall, type RunSender } from './run.js';
+import {
+  CallGroup,
+  type CallGroupSender,
+  type DefinedCall,
+  type GroupedCall,
+  isDefinedCall,
+  type Refusals,
+} from './call-group.js';
 
-/** Only a run with a single call can exceed these limits. */
-const RUN_ROWS_MAX = 256;
-const RUN_BYTES_MAX = 256 * KIB;
+/** Only a group with a single call can exceed these limits. */
+const GROUP_ROWS_MAX = 256;
+const GROUP_BYTES_MAX = 256 * KIB;
 /**
- * A row counts as this many more for each index of an array. Its entries are unknown until the run is derived, and may
- * be a thousand.
+ * A row counts as this many more for each index of an array. Its entries are unknown until the group is derived, and
+ * may be a thousand.
  */
 const ROWS_PER_ARRAY = 7;
 
-type Writer = WriteQueue | (RemoteWriter & RunSender);
+type Writer = WriteQueue | (RemoteWriter & CallGroupSender);
 
-/** The results of a run. They do not refer to its rows, which a member no longer needs once it has encoded them. */
+/** The results of a group. They do not refer to its rows, which a member no longer needs once it has encoded them. */
 class Results {
-  /** True once the run is visible or has failed. Its callers may still wait for the sync. */
+  /** True once the group is visible or has failed. Its callers may still wait for the sync. */
   isSettled = false;
-  /** Called when this run and all earlier ones have settled. */
+  /** Called when this group and all earlier ones have settled. */
   onPassed: (() => void) | undefined = undefined;
   done: Promise<void>;
   resolve!: () => void;
@@ -52,7 +59,7 @@ class Results {
   }
 
   /** Remembers the conditions of a member's call, whose result is the one at this position. */
-  noteConditions(at: number, call: RunCall): void {
+  noteConditions(at: number, call: GroupedCall): void {
     for (const { key, condition } of isDefinedCall(call) ? call.writes : [call]) {
       if (condition === undefined) continue;
       this.#conditions ??= new Map();
@@ -75,7 +82,7 @@ class Results {
 }
 
 interface Draft {
-  readonly run: Run;
+  readonly group: CallGroup;
   readonly results: Results;
   readonly writer: Writer;
   /**
@@ -88,32 +95,32 @@ interface Draft {
 }
 
 // eslint-disable-next-line no-restricted-syntax -- each entry belongs to one database, whose engine knows nothing of this class
-const builders = new WeakMap<object, RunBuilder>();
+const builders = new WeakMap<object, CallGroupBuilder>();
 
-export class RunBuilder implements OpenRun {
+export class CallGroupBuilder implements OpenCallGroup {
   readonly #parts: DbParts;
   #draft: Draft | undefined = undefined;
   #isSealScheduled = false;
-  /** The runs from the oldest one that has not settled. */
+  /** The groups from the oldest one that has not settled. */
   readonly #unsettled = new Fifo<Results>();
   #newest: Results | undefined = undefined;
-  /** The result of `settled`, until another run opens. */
+  /** The result of `settled`, until another group opens. */
   #settled: Promise<void> | undefined = undefined;
 
   private constructor(parts: DbParts) {
     this.#parts = parts;
   }
 
-  static of(parts: DbParts): RunBuilder {
-    if (!builders.has(parts)) builders.set(parts, new RunBuilder(parts));
-    return builders.get(parts) as RunBuilder;
+  static of(parts: DbParts): CallGroupBuilder {
+    if (!builders.has(parts)) builders.set(parts, new CallGroupBuilder(parts));
+    return builders.get(parts) as CallGroupBuilder;
   }
 
   /** Gives a call its place in the order of writes. @throws ClosedError, ReadOnlyError */
   add(call: DefinedCall, durability: Durability | undefined): Promise<void> {
     const { writes } = call;
-    // A range delete may turn out to be too large, and must then fail alone. So it gets a run of its own.
-    let bytes = hasRange(writes) ? RUN_BYTES_MAX : 0;
+    // A range delete may turn out to be too large, and must then fail alone. So it gets a group of its own.
+    let bytes = hasRange(writes) ? GROUP_BYTES_MAX : 0;
     for (const { key, value } of writes) bytes += key.length + (value?.length ?? 0);
     const rows = rowsOf(call);
     const draft = this.#draftWithRoom(rows, bytes) ?? this.#open();
@@ -123,18 +130,18 @@ export class RunBuilder implements OpenRun {
   }
 
   /**
-   * Gives the parts of a mixed batch a run of their own, which takes all of them or none. @throws ClosedError,
+   * Gives the parts of a mixed batch a group of their own, which takes all of them or none. @throws ClosedError,
    * ReadOnlyError
    */
-  addAtomic(calls: readonly RunCall[], durability: Durability | undefined): Promise<void> {
+  addAtomic(calls: readonly GroupedCall[], durability: Durability | undefined): Promise<void> {
     const draft = this.#open();
-    const { run, results } = draft;
-    run.isAtomic = true;
+    const { group, results } = draft;
+    group.isAtomic = true;
     for (const call of calls) {
       if (draft.writer.isRemote) results.noteConditions(0, call);
-      run.calls.push(call);
-      run.rows += isDefinedCall(call) ? rowsOf(call) : 1;
-      if (!isDefinedCall(call)) run.waitingBytes += call.key.length + call.value.length;
+      group.calls.push(call);
+      group.rows += isDefinedCall(call) ? rowsOf(call) : 1;
+      if (!isDefinedCall(call)) group.waitingBytes += call.key.length + call.value.length;
     }
     draft.durability = durability ?? this.#parts.options.durability;
     this.seal();
@@ -155,8 +162,8 @@ export class RunBuilder implements OpenRun {
     let draft = this.#draftWithRoom(1, bytes);
     if (draft === undefined) {
       const writer = this.#parts.writer('write');
-      // A write that has to wait behind earlier runs takes less memory in a run than alone.
-      if (writer.isRemote || writer.waiting === 0 || bytes > RUN_BYTES_MAX) {
+      // A write that has to wait behind earlier groups takes less memory in a group than alone.
+      if (writer.isRemote || writer.waiting === 0 || bytes > GROUP_BYTES_MAX) {
         return writer.write(kind, key, family, value, expiresAt, version, durability, ttlMs);
       }
       draft = this.#open();
@@ -165,7 +172,7 @@ export class RunBuilder implements OpenRun {
     decodeUserKey(key.bytes, 0, key.length, ownKey, 0);
     const ownValue = pooledCopy(value, 0, value.length);
     const call = { kind, family, key: ownKey, value: ownValue, expiresAt, ttlMs, version };
-    draft.run.waitingBytes += bytes;
+    draft.group.waitingBytes += bytes;
     return this.#join(draft, call, 1, bytes, durability);
   }
 
@@ -182,7 +189,7 @@ export class RunBuilder implements OpenRun {
   seal(): void {
     const draft = this.#draft;
     if (draft === undefined) return;
-    this.#draft = this.#parts.unqueued.run = undefined;
+    this.#draft = this.#parts.unqueued.callGroup = undefined;
     const { results, writer } = draft;
     const onFailure = async (error: unknown): Promise<void> => {
       // A program that repeats a refused write must not starve what would end the refusal.
@@ -196,7 +203,7 @@ export class RunBuilder implements OpenRun {
         results.resolve();
         this.#onSettled(results);
       }, onFailure);
-      // A later transaction can read the run before its sync, and then share that sync.
+      // A later transaction can read the group before its sync, and then share that sync.
       if (draft.durability === 'disk' && !writer.isRemote && writer.waiting === 0) {
         const visible = writer.pending.open()?.untilVisible() ?? Promise.resolve();
         void visible.then(() => this.#onSettled(results));
@@ -220,16 +227,16 @@ export class RunBuilder implements OpenRun {
   }
 
   /**
-   * Returns the open run if it can take a call. With `hotKeyWriteLimit` it cannot, because one hot key refuses a whole
-   * batch.
+   * Returns the open group if it can take a call. With `hotKeyWriteLimit` it cannot, because one hot key refuses a
+   * whole batch.
    */
   #draftWithRoom(rows: number, bytes: number): Draft | undefined {
     const draft = this.#draft;
     if (draft === undefined) return undefined;
     const { env, options } = this.#parts;
     const takes =
-      draft.run.rows + rows <= RUN_ROWS_MAX &&
-      draft.bytes + bytes <= RUN_BYTES_MAX &&
+      draft.group.rows + rows <= GROUP_ROWS_MAX &&
+      draft.bytes + bytes <= GROUP_BYTES_MAX &&
       (draft.writer.isRemote ? draft.writer.mayShare : options.hotKeyWriteLimit === 0) &&
       draft.callers === env.asyncContext?.tags();
     return takes ? draft : undefined;
@@ -237,7 +244,7 @@ export class RunBuilder implements OpenRun {
 
   #open(): Draft {
     const parts = this.#parts;
-    // This call also seals the open run.
+    // This call also seals the open group.
     const writer = parts.writer('write') as Writer;
     const results = new Results();
     if (writer.isRemote) results.done = writer.turns.guard(results.done);
@@ -245,10 +252,10 @@ export class RunBuilder implements OpenRun {
     this.#settled = undefined;
     if (!this.#isSealScheduled) runSoon(this.#sealAsScheduled);
     this.#isSealScheduled = true;
-    parts.unqueued.run = this;
+    parts.unqueued.callGroup = this;
     const callers = parts.env.asyncContext?.tags();
-    const run = new Run(parts, []);
-    return (this.#draft = { run, results, writer, callers, durability: 'os', bytes: 0 });
+    const group = new CallGroup(parts, []);
+    return (this.#draft = { group, results, writer, callers, durability: 'os', bytes: 0 });
   }
 
   readonly #sealAsScheduled = (): void => {
@@ -256,10 +263,10 @@ export class RunBuilder implements OpenRun {
     this.seal();
   };
 
-  #join(draft: Draft, call: RunCall, rows: number, bytes: number, durability: Durability): Promise<void> {
-    if (draft.writer.isRemote) draft.results.noteConditions(draft.run.calls.length, call);
-    draft.run.calls.push(call);
-    draft.run.rows += rows;
+  #join(draft: Draft, call: GroupedCall, rows: number, bytes: number, durability: Durability): Promise<void> {
+    if (draft.writer.isRemote) draft.results.noteConditions(draft.group.calls.length, call);
+    draft.group.calls.push(call);
+    draft.group.rows += rows;
     draft.bytes += bytes;
     if (durability === 'disk') draft.durability = durability;
     return draft.results.done.then(draft.results.report);
@@ -269,7 +276,7 @@ export class RunBuilder implements OpenRun {
 const rowsOf = ({ keys, writes }: DefinedCall): number =>
   Math.max(1, writes.length * (1 + ROWS_PER_ARRAY * keys.arrayIndexes));
 
-function submit({ run, writer, durability, callers }: Draft): Promise<Refusals> {
-  if (writer.isRemote) return writer.writeRun(run, durability);
-  return writer.writeDerived(run, run.parts.key, durability, callers).then(() => run.refusals);
+function submit({ group, writer, durability, callers }: Draft): Promise<Refusals> {
+  if (writer.isRemote) return writer.writeCallGroup(group, durability);
+  return writer.writeDerived(group, group.parts.key, durability, callers).then(() => group.refusals);
 }

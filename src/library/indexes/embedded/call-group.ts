@@ -1,6 +1,7 @@
 /**
- * A run is a sequence of calls that share one batch in the write queue. This file derives that batch, with the index
- * entries, from the rows at the run's position in the queue. With `multiProcess`, the owner does so for its members.
+ * A call group is a sequence of calls that share one batch in the write queue. This file derives that batch, with the
+ * index entries, from the rows at the group's position in the queue. With `multiProcess`, the owner does so for its
+ * members.
  */
 
 import type { Durability } from '../../../base/arguments/types.js';
@@ -20,31 +21,31 @@ export interface DefinedCall {
 }
 
 /**
- * A call to a defined collection, or an unconditional put or delete of any other key. An atomic run takes every plain
+ * A call to a defined collection, or an unconditional put or delete of any other key. An atomic group takes every plain
  * operation.
  */
-export type RunCall = DefinedCall | BatchOperation;
+export type GroupedCall = DefinedCall | BatchOperation;
 
-/** The error of each call that was refused, by its position in the run. */
+/** The error of each call that was refused, by its position in the group. */
 export type Refusals = (Error | undefined)[];
 
-/** The writer of a member, as far as runs need it. */
-export interface RunSender {
+/** The writer of a member, as far as groups need it. */
+export interface CallGroupSender {
   /** False while the owner may refuse one key and accept another. */
   readonly mayShare: boolean;
   /** `guard` wraps the result of a write. It must be called in the async context of the write's caller. */
   readonly turns: { guard(done: Promise<void>): Promise<void> };
-  writeRun(run: Run, durability: Durability): Promise<Refusals>;
+  writeCallGroup(group: CallGroup, durability: Durability): Promise<Refusals>;
 }
 
-export const isDefinedCall = (call: RunCall): call is DefinedCall => 'keys' in call;
+export const isDefinedCall = (call: GroupedCall): call is DefinedCall => 'keys' in call;
 
-const hasPut = (call: RunCall): boolean =>
+const hasPut = (call: GroupedCall): boolean =>
   isDefinedCall(call) ? call.writes.some(({ value }) => value !== undefined) : call.kind === KIND_PUT;
 
-export class Run implements DerivedBatch<WriteGroup> {
+export class CallGroup implements DerivedBatch<WriteGroup> {
   readonly parts: DbParts;
-  readonly calls: RunCall[];
+  readonly calls: GroupedCall[];
   /** True if the calls are the parts of one mixed batch. The first refusal then stands for all of them. */
   isAtomic: boolean;
   rows = 0;
@@ -54,7 +55,7 @@ export class Run implements DerivedBatch<WriteGroup> {
   refusals: Refusals = [];
   #noSpace: Error | undefined = undefined;
 
-  constructor(parts: DbParts, calls: RunCall[], isAtomic = false) {
+  constructor(parts: DbParts, calls: GroupedCall[], isAtomic = false) {
     this.isAtomic = isAtomic;
     this.parts = parts;
     this.calls = calls;
@@ -75,7 +76,7 @@ export class Run implements DerivedBatch<WriteGroup> {
     const writers: Writers = new Map();
     const versioned: BatchOperation[] = [];
     while (refusals.length < calls.length) {
-      const first = calls[refusals.length] as RunCall;
+      const first = calls[refusals.length] as GroupedCall;
       if (this.#lacksSpace(first)) {
         refusals.push(this.#noSpace);
       } else if (isDefinedCall(first)) {
@@ -111,7 +112,7 @@ export class Run implements DerivedBatch<WriteGroup> {
 
   /**
    * Returns the error of a plain write that a custom version would hide, for which the write queue would refuse the
-   * whole run. `versioned` has the earlier writes of the run that have such a version.
+   * whole group. `versioned` has the earlier writes of the group that have such a version.
    */
   #refusalOf(call: BatchOperation, versioned: readonly BatchOperation[]): Error | undefined {
     try {
@@ -122,7 +123,7 @@ export class Run implements DerivedBatch<WriteGroup> {
     }
   }
 
-  #lacksSpace(call: RunCall): boolean {
+  #lacksSpace(call: GroupedCall): boolean {
     return this.#noSpace !== undefined && hasPut(call);
   }
 
@@ -130,7 +131,7 @@ export class Run implements DerivedBatch<WriteGroup> {
   #consecutive(keys: CollectionLayout, from: number): (readonly Write[])[] {
     const together: (readonly Write[])[] = [];
     for (let at = from; at < this.calls.length; at++) {
-      const call = this.calls[at] as RunCall;
+      const call = this.calls[at] as GroupedCall;
       if (!isDefinedCall(call) || call.keys !== keys || this.#lacksSpace(call)) break;
       together.push(call.writes);
     }
