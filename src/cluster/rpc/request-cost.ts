@@ -62,13 +62,13 @@ export function costOf(call: Call, bytes: number): number {
  * True for the calls that keep a lock, a reservation or a snapshot alive, or that end one. Other calls may be waiting
  * for that end, so these calls never wait in a queue of the client, and a node admits them beyond its budgets. They
  * need no flow control, because only a caller that holds something sends them, and a client limits its callers that
- * take turns (client/write/turn-slots.ts).
+ * take turns (client/write/grant-slots.ts).
  */
 export function isKeepAlive(call: Call): boolean {
-  if (call.kind === 'write' || call.kind === 'prewrite') return isAtTurn(call) || isOnLease(call.conditions[0]);
+  if (call.kind === 'write' || call.kind === 'prewrite') return hasGrant(call) || isOnLease(call.conditions[0]);
   // A read of no keys renews a hold on a snapshot (client/history-hold.ts).
-  if (call.kind === 'get') return call.keys.length === 0 || call.isAtTurn === true;
-  if (call.kind === 'scan') return call.isAtTurn === true;
+  if (call.kind === 'get') return call.keys.length === 0 || call.hasGrant === true;
+  if (call.kind === 'scan') return call.hasGrant === true;
   return TRANSACTION_STEPS.has(call.kind);
 }
 
@@ -76,7 +76,7 @@ export function isKeepAlive(call: Call): boolean {
  * True for the write of a reservation's holder. A plain write names a holder only to claim its rows after it has met a
  * lock. One range lock can stop any number of plain writes, so they remain under flow control.
  */
-const isAtTurn = (call: WriteCall | PrewriteCall): boolean =>
+const hasGrant = (call: WriteCall | PrewriteCall): boolean =>
   call.holder !== undefined && (call.kind === 'prewrite' || !isPlainWrite(call));
 
 /**

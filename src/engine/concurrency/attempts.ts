@@ -2,7 +2,7 @@
  * The retry loop of managed transactions: begin, call the user's function, commit, and repeat after a conflict.
  * Embedded and cluster transactions share it, and so do the Redis commands that a gateway runs on a cluster.
  *
- * Before a retry, the loop waits for its turn on the contended keys (wait-lines.ts). From the second retry on, it first
+ * Before a retry, the loop waits for a grant on the contended keys (wait-lines.ts). From the second retry on, it first
  * backs off exponentially with jitter, because the transaction has then lost to a writer that is not in these lines.
  *
  * An attempt that has used a defined collection before an earlier `clear` of it has ended does not count. Whether its
@@ -54,7 +54,7 @@ export interface AttemptSource<X> {
   readonly age?: number;
   /** `attempt` counts from 0. */
   begin(attempt: number): X;
-  /** Called before each retry, once the transaction has its turn. `retry` counts from 1. */
+  /** Called before each retry, once the transaction has its grant. `retry` counts from 1. */
   beforeRetry(retry: number, ticket: Ticket): Promise<void> | undefined;
 }
 
@@ -148,7 +148,7 @@ export async function runAttempts<T, C, X extends Attempted<C>>(
       ticket.leave();
       // eslint-disable-next-line no-restricted-syntax -- every transaction runs this loop, and most never need a Poller
       if (attempt > 0) await env.clock.sleep(delayMs(env, attempt));
-      await ticket.waitForTurn();
+      await ticket.waitForGrant();
       await source.beforeRetry(attempt + 1, ticket);
     }
   } catch (error) {

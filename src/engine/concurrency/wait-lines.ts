@@ -1,9 +1,9 @@
 /**
  * The wait queues for hot keys within one process. A managed transaction (attempts.ts) that has had a conflict waits
- * for its turn on its keys, and then runs again without a rival. Embedded and cluster transactions share this code. See
+ * for a grant on its keys, and then runs again without a rival. Embedded and cluster transactions share this code. See
  * docs/internals/waiting.md.
  *
- * A turn is only advice, and every commit is validated as usual. These rules keep the lines moving:
+ * A grant is only advice, and every commit is validated as usual. These rules keep the lines moving:
  *
  * - A ticket gets all its keys at once, and holds none while it waits, so there is no deadlock.
  * - Lines are ordered by the age of their tickets, and a ticket keeps its age when it waits again, so none starves.
@@ -27,7 +27,7 @@ const POLL_MS = 50;
 /** Returns the lease of a function that has taken `attemptMs` in an earlier attempt. */
 export const leaseMsFor = (attemptMs: number): number => LEASE_MS_MIN + LEASE_FACTOR * attemptMs;
 
-export interface Turn {
+export interface LinePlace {
   readonly age: number;
   readonly keys: readonly string[];
   /** Ends the wait. */
@@ -37,9 +37,9 @@ export interface Turn {
 }
 
 interface Line {
-  holder: Turn | undefined;
+  holder: LinePlace | undefined;
   /** Oldest first. */
-  readonly waiting: Turn[];
+  readonly waiting: LinePlace[];
 }
 
 /** The lines of one database or client. Keys are strings that identify rows. Callers use it through a Ticket. */
@@ -47,7 +47,7 @@ export class WaitLines {
   readonly clock: Pick<Clock, 'monotonicMs' | 'sleep'>;
   /** Only keys with a holder or a waiter have a line. */
   readonly #lines = new Map<string, Line>();
-  readonly #holders = new Set<Turn>();
+  readonly #holders = new Set<LinePlace>();
   #waiting = 0;
   #lastAge = 0;
   #isPolling = false;
@@ -73,36 +73,36 @@ export class WaitLines {
     return this.#lines.get(key)?.holder !== undefined;
   }
 
-  /** Returns true if the turn has started at once. */
-  join(turn: Turn): boolean {
-    for (const key of turn.keys) {
+  /** Returns true if the grant has started at once. */
+  join(place: LinePlace): boolean {
+    for (const key of place.keys) {
       let line = this.#lines.get(key);
       if (line === undefined) this.#lines.set(key, (line = { holder: undefined, waiting: [] }));
-      line.waiting.splice(line.waiting.findLastIndex(({ age }) => age < turn.age) + 1, 0, turn);
+      line.waiting.splice(line.waiting.findLastIndex(({ age }) => age < place.age) + 1, 0, place);
     }
     this.#waiting++;
-    this.#grant(turn);
+    this.#grant(place);
     if (!this.#isPolling) void this.#poll();
-    return this.#holders.has(turn);
+    return this.#holders.has(place);
   }
 
-  /** Does nothing if the turn has already ended. */
-  release(turn: Turn): void {
-    if (!this.#holders.delete(turn)) return;
-    for (const key of turn.keys) this.#lineOf(key).holder = undefined;
-    this.#advance(turn.keys);
+  /** Does nothing if the grant has already ended. */
+  release(place: LinePlace): void {
+    if (!this.#holders.delete(place)) return;
+    for (const key of place.keys) this.#lineOf(key).holder = undefined;
+    this.#advance(place.keys);
   }
 
-  /** Ends the wait of all tickets in these lines, without giving them a turn. */
+  /** Ends the wait of all tickets in these lines, without giving them a grant. */
   dissolve(keys: Iterable<string>): void {
-    const turns = new Set([...keys].flatMap((key) => this.#lines.get(key)?.waiting ?? []));
-    const affected = new Set([...turns].flatMap((turn) => turn.keys));
+    const places = new Set([...keys].flatMap((key) => this.#lines.get(key)?.waiting ?? []));
+    const affected = new Set([...places].flatMap((place) => place.keys));
     for (const key of affected) {
       const { holder, waiting } = this.#lineOf(key);
-      this.#lines.set(key, { holder, waiting: waiting.filter((turn) => !turns.has(turn)) });
+      this.#lines.set(key, { holder, waiting: waiting.filter((place) => !places.has(place)) });
     }
-    this.#waiting -= turns.size;
-    for (const turn of turns) turn.start();
+    this.#waiting -= places.size;
+    for (const place of places) place.start();
     this.#advance(affected);
   }
 
@@ -114,13 +114,13 @@ export class WaitLines {
     }
   }
 
-  #grant(turn: Turn): void {
-    const lines = turn.keys.map((key) => this.#lineOf(key));
-    if (lines.some(({ holder, waiting }) => holder !== undefined || waiting[0] !== turn)) return;
+  #grant(place: LinePlace): void {
+    const lines = place.keys.map((key) => this.#lineOf(key));
+    if (lines.some(({ holder, waiting }) => holder !== undefined || waiting[0] !== place)) return;
     for (const line of lines) line.holder = line.waiting.shift();
-    this.#holders.add(turn);
+    this.#holders.add(place);
     this.#waiting--;
-    turn.start();
+    place.start();
   }
 
   #lineOf(key: string): Line {
@@ -133,7 +133,7 @@ export class WaitLines {
     while (this.#waiting > 0) {
       await this.clock.sleep(POLL_MS);
       const nowMs = this.clock.monotonicMs();
-      for (const turn of [...this.#holders]) if (turn.untilMs <= nowMs) this.release(turn);
+      for (const place of [...this.#holders]) if (place.untilMs <= nowMs) this.release(place);
     }
     this.#isPolling = false;
   }
@@ -150,7 +150,7 @@ export class Ticket {
   /** The keys to wait for. Undefined before the first conflict. */
   #keys: Set<string> | undefined = undefined;
   #age: number;
-  #turn: Turn | undefined = undefined;
+  #place: LinePlace | undefined = undefined;
   #hasQueued = false;
   #mayRetry = false;
   #startedMs = 0;
@@ -163,7 +163,7 @@ export class Ticket {
     this.#age = age;
   }
 
-  /** True if the latest `waitForTurn` has had to wait for another ticket. */
+  /** True if the latest `waitForGrant` has had to wait for another ticket. */
   get hasQueued(): boolean {
     return this.#hasQueued;
   }
@@ -185,7 +185,7 @@ export class Ticket {
     return this.#mayRetry && this.#lines.isHeld(key) && this.#keys?.has(key) !== true;
   }
 
-  /** Adds a key to those that `waitForTurn` waits for. */
+  /** Adds a key to those that `waitForGrant` waits for. */
   want(key: string): void {
     (this.#keys ??= new Set()).add(key);
   }
@@ -193,13 +193,13 @@ export class Ticket {
   /**
    * Resolves when this ticket holds all its keys, or when its lines are dissolved. The caller must then call `leave`.
    */
-  waitForTurn(): Promise<void> | undefined {
+  waitForGrant(): Promise<void> | undefined {
     if (this.#keys === undefined) return undefined;
     const keys = [...this.#keys];
     const age = (this.#age ||= this.#lines.nextAge());
     return new Promise((start) => {
-      this.#turn = { age, keys, start, untilMs: Infinity };
-      this.#hasQueued = !this.#lines.join(this.#turn);
+      this.#place = { age, keys, start, untilMs: Infinity };
+      this.#hasQueued = !this.#lines.join(this.#place);
     });
   }
 
@@ -207,15 +207,15 @@ export class Ticket {
   startLease(mayRetry: boolean): void {
     this.#mayRetry = mayRetry;
     this.#startedMs = this.#lines.clock.monotonicMs();
-    if (this.#turn !== undefined) this.#turn.untilMs = this.#startedMs + this.#leaseMs;
+    if (this.#place !== undefined) this.#place.untilMs = this.#startedMs + this.#leaseMs;
   }
 
   /**
-   * Called when the function has ended. The turn then lasts until `leave`, because a commit makes progress by itself.
+   * Called when the function has ended. The grant then lasts until `leave`, because a commit makes progress by itself.
    */
   stopLease(): void {
     this.#leaseMs ||= leaseMsFor(this.#lines.clock.monotonicMs() - this.#startedMs);
-    if (this.#turn !== undefined) this.#turn.untilMs = Infinity;
+    if (this.#place !== undefined) this.#place.untilMs = Infinity;
   }
 
   /** Called after a timeout of the cluster. The callers in line would otherwise time out one after another. */
@@ -223,9 +223,9 @@ export class Ticket {
     if (this.#keys !== undefined) this.#lines.dissolve(this.#keys);
   }
 
-  /** Ends the turn, if there is one. */
+  /** Ends the grant, if there is one. */
   leave(): void {
-    if (this.#turn !== undefined) this.#lines.release(this.#turn);
-    this.#turn = undefined;
+    if (this.#place !== undefined) this.#lines.release(this.#place);
+    this.#place = undefined;
   }
 }

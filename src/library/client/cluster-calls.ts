@@ -33,10 +33,10 @@ import type { Timestamps } from './routing/timestamps.js';
 import { validateAtNewSnapshot } from './txn/validate-reads.js';
 import { ClusterWrites } from './write/cluster-writes.js';
 import type { Contention } from './write/contention.js';
+import { GrantSlots } from './write/grant-slots.js';
 import type { LargeWrite } from './write/large-commit.js';
 import type { SendWrite } from './write/ordered-write.js';
 import { type Reserved, type ReserveRequest, reserveRows } from './write/reserve-rows.js';
-import { TurnSlots } from './write/turn-slots.js';
 import { WriteOrder } from './write/write-order.js';
 
 export { isSnapshotUnavailable, resultOf } from './routing/results.js';
@@ -47,7 +47,7 @@ export class ClusterCalls {
   /** The timeout, if the option `strictTimeout` is set. */
   readonly strictTimeoutMs: number | undefined;
   readonly #order: WriteOrder;
-  readonly #turnSlots: TurnSlots;
+  readonly #grantSlots: GrantSlots;
   readonly #queue: CallQueue;
   readonly #nodes: Nodes;
   readonly #regions: RegionCalls;
@@ -70,11 +70,11 @@ export class ClusterCalls {
       calls: this,
       clock: env.clock,
       random: env.random,
-      admits: (key, leftMs) => this.#turnSlots.admits(this.regionOf(key), leftMs),
+      admits: (key, leftMs) => this.#grantSlots.admits(this.regionOf(key), leftMs),
     });
     this.timestamps = this.#regions.timestamps;
     this.scopes = this.#regions.scopes;
-    this.#turnSlots = new TurnSlots(env, queue.timeoutMs);
+    this.#grantSlots = new GrantSlots(env, queue.timeoutMs);
     this.#order = new WriteOrder({
       env,
       timeoutMs: queue.timeoutMs,
@@ -309,7 +309,7 @@ export class ClusterCalls {
 
   /** See `reserveRows`. */
   reserve(request: ReserveRequest, endMs: number): Promise<Reserved | undefined> {
-    return reserveRows(this.#regions, this.#turnSlots, request, endMs);
+    return reserveRows(this.#regions, this.#grantSlots, request, endMs);
   }
 
   /** Returns one page of a digest from the region that contains the start of its range. */

@@ -8,7 +8,7 @@
  *   row-writer.ts             turns plain writes into calls: validates their operations, and copies the caller's
  *                             buffers
  *   cluster-calls.ts          gives each call its context, and passes it to one of the next two folders
- *   write/                    the path of a write: its order, its division among regions, its turn, and the two-phase
+ *   write/                    the path of a write: its order, its division among regions, its grant, and the two-phase
  *                             commit
  *   routing/                  sends a request to a region's leader, and retries after locks, splits, merges and
  *                             failovers

@@ -12,7 +12,7 @@ function starves(name: string, edit: [string, string, string], seed?: number): K
 }
 
 const NEVER_RESERVE: [string, string, string] = [
-  'library/client/write/write-turn.ts',
+  'library/client/write/contended-writes.ts',
   '!(await contend(context, contention.reserve(waiting.deadlineMs)))',
   'false',
 ];

@@ -10,7 +10,7 @@ import type { FoundValue, RowOperation, Unchanged } from '../../rpc/messages/kv.
  * The rows of one region, as one call sees them. Each method may throw, and has then had no effect:
  *
  * - NokvError NOKV_KEY_LOCKED if a transaction has locked a row;
- * - RESERVED if another client has its turn to write a row;
+ * - RESERVED if another client has the grant to write a row;
  * - UNAVAILABLE if the leader cannot serve the row now, for example because it lies in another region.
  *
  * The evaluator must then give up the command that made the call, and may go on with other commands.

@@ -12,7 +12,7 @@
  *   for a whole line.
  * - A holder waits here for a recent lock on its rows. An older lock may belong to a dead client, so the holder has to
  *   resolve it.
- * - A plain write that waits for a lock needs no turn of its own. It only *claims* its rows, which keeps new locks off
+ * - A plain write that waits for a lock needs no grant of its own. It only *claims* its rows, which keeps new locks off
  *   them.
  *
  * A reservation is only advice. It exists in the leader's memory, a leader change or a split loses it, and the commit
@@ -31,7 +31,7 @@ interface Reservation {
   /** The end of the lease on the monotonic clock. */
   untilMs: number;
   /**
-   * False until the holder is told that its turn has come. Plain writes pass until then, also while the holder waits
+   * False until the holder is told that its grant has come. Plain writes pass until then, also while the holder waits
    * for locks.
    */
   isAnswered: boolean;
@@ -108,7 +108,7 @@ export class Reservations<Request> {
    */
   blocksPrewrite(needs: Needs): boolean {
     if (this.#blockerOf(needs, false) !== undefined) return true;
-    // A holder has waited for its turn, and the writes that claim its rows pass after it.
+    // A holder has waited for its grant, and the writes that claim its rows pass after it.
     if (this.#byHolder.has(needs.holder)) return false;
     for (const name of needs.rows.names) if (this.#claimsByRow.has(name)) return true;
     for (const { start, end } of needs.rows.spans) {
@@ -164,7 +164,7 @@ export class Reservations<Request> {
     this.#enqueue({ request, sinceMs: WRITE_SINCE_MS, leaseMs: undefined, blocker, holder, rows });
   }
 
-  /** Begins the turn of a holder for which `reserve` has returned true. */
+  /** Begins the grant of a holder for which `reserve` has returned true. */
   answer(holder: number): void {
     (this.#byHolder.get(holder) as Reservation).isAnswered = true;
   }
@@ -255,7 +255,7 @@ export class Reservations<Request> {
   }
 
   /**
-   * Ends the reservation or the claim of a holder, if it has one. Returns the requests whose turn has come, in their
+   * Ends the reservation or the claim of a holder, if it has one. Returns the requests whose grant has come, in their
    * order.
    */
   release(holder: number, nowMs: number): Request[] {

@@ -145,7 +145,9 @@ export class RequestEvaluator {
     const [first] = call.operations;
     this.#host.traffic.keys.record(first?.key, first?.family === FAMILY_ELEMENTS);
     const unmet =
-      call.holder === undefined ? writes.evaluate(call, draft, region) : this.#evaluateAtTurn(call, call.holder, draft);
+      call.holder === undefined
+        ? writes.evaluate(call, draft, region)
+        : this.#evaluateWithGrant(call, call.holder, draft);
     if (unmet >= 0 || call.operations.length !== 1 || !hasAtomicOperation(call)) {
       return this.#waiterOf(write, draft, unmet);
     }
@@ -184,7 +186,7 @@ export class RequestEvaluator {
    * Evaluates a write that names a holder. That ends its reservation or its claim, unless the write has to wait for a
    * lock.
    */
-  #evaluateAtTurn(call: WriteCall, holder: number, draft: EntryDraft): number {
+  #evaluateWithGrant(call: WriteCall, holder: number, draft: EntryDraft): number {
     const { region, writes, clock } = this.#host;
     try {
       const unmet = writes.evaluate(call, draft, region);
@@ -240,15 +242,15 @@ export class RequestEvaluator {
       reservations.wait(write, needs);
       return true;
     }
-    // A prewrite may hold locks elsewhere, and a transaction at its turn holds other rows. A wait could therefore close
-    // a cycle.
+    // A prewrite may hold locks elsewhere, and a transaction with its grant holds other rows. A wait could therefore
+    // close a cycle.
     const isReserved = (row: RowKey): boolean => reservations.blocksPrewrite({ rows: rowSetOf([row]), holder });
     const key = operations.find(isReserved)?.key ?? ownKeyOf(call);
     throw reservedConflict(key, call.kind === 'prewrite' ? call.transaction.startTs : (call.startTs ?? 0));
   }
 
   /**
-   * The response waits for the entries before it, so that the holder's reads see all writes that came before its turn.
+   * The response waits for the entries before it, so that the holder's reads see all writes that came before its grant.
    */
   #reserve(write: PendingWrite, call: ReserveCall, draft: EntryDraft): Evaluation {
     const { region, writes, clock, proposals } = this.#host;

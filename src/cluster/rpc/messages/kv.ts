@@ -157,7 +157,7 @@ export interface GetCall {
   /** Asks for the version of each row. */
   readonly withVersions?: boolean | undefined;
   /** Marks the read of a reservation's holder within its client (`isKeepAlive`). It is not sent. */
-  readonly isAtTurn?: boolean;
+  readonly hasGrant?: boolean;
 }
 
 export interface FoundValue {
@@ -190,7 +190,7 @@ export interface ScanCall extends RowRange {
   /** The snapshot to read. Undefined reads the latest state. */
   readonly at: ReadSnapshot | undefined;
   /** See `GetCall`. */
-  readonly isAtTurn?: boolean;
+  readonly hasGrant?: boolean;
 }
 
 export interface FoundRow extends FoundValue {

@@ -113,7 +113,7 @@ export const LEASE_MS_MAX = 5_000;
 export const newHolder = (random: Random): number => (random.u32() % 2 ** 21) * 2 ** 32 + random.u32() + 1;
 
 /**
- * Waits in the leader's queue until the caller has its turn to read and write some rows. The result, a WriteResult,
+ * Waits in the leader's queue until the caller has the grant to read and write some rows. The result, a WriteResult,
  * arrives when the rows are reserved and their earlier writes are visible. With NOKV_KEY_LOCKED the rows are reserved
  * too. After half of the request's time, the leader returns STILL_WAITING instead, and the caller repeats the call.
  */
@@ -129,7 +129,7 @@ export interface ReserveCall {
   readonly reads: readonly Unchanged[];
 }
 
-/** The `unmet` of the result of a ReserveCall whose turn has not come yet. */
+/** The `unmet` of the result of a ReserveCall whose grant has not come yet. */
 export const STILL_WAITING = 0;
 
 /**

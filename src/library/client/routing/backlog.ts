@@ -1,6 +1,6 @@
 /**
  * The admission control of a client. A backlog is the work that waits for one thing: for room to send to a region, for
- * a running slot (both in send-queues.ts), or for a turn slot (write/turn-slots.ts). Under lasting overload, a plain
+ * a running slot (both in send-queues.ts), or for a grant slot (write/grant-slots.ts). Under lasting overload, a plain
  * FIFO queue sends every call just before its deadline, so the cluster works for callers that have given up, and writes
  * end as `unknown`. A backlog therefore measures how fast it drains, and has the excess refused on arrival.
  *

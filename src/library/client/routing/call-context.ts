@@ -8,7 +8,7 @@
  *   queued      room to send to its region             send-queues.ts         sent, backoff, running
  *   sent        the response to a request              call-queue.ts          sent, queued, backoff, running
  *   backoff     the time of a retry, or a connection   call-queue.ts, `wait`  sent, queued, backoff, running
- *   contending  its turn in the leaders' queues        write/write-turn.ts    running
+ *   contending  a grant in the leaders' queues         write/contended-writes.ts  running
  *   settled     nothing: its caller has the result     write/write-order.ts
  *
  * A context has at most one request at a time. Whatever else a call sends, such as a prewrite or the status check of a

@@ -18,7 +18,7 @@ import type { Route } from './routes.js';
 /**
  * The reads of reservations' holders bypass flow control up to this total cost. A holder may start any number of reads.
  */
-const AT_TURN_COST_MAX = MIB;
+const GRANTED_COST_MAX = MIB;
 
 /** The index of the furthest key whose route any attempt of a get has had to request. */
 interface GetProgress {
@@ -27,7 +27,7 @@ interface GetProgress {
 
 export class ClusterReads {
   readonly #regions: RegionCalls;
-  #atTurnCost = 0;
+  #grantedCost = 0;
 
   constructor(regions: RegionCalls) {
     this.#regions = regions;
@@ -46,11 +46,11 @@ export class ClusterReads {
     holder?: number,
     frontier?: Frontier,
   ): Promise<Result> {
-    if (holder !== undefined && this.#atTurnCost < AT_TURN_COST_MAX) {
+    if (holder !== undefined && this.#grantedCost < GRANTED_COST_MAX) {
       const cost = costOf(call, bytes);
-      this.#atTurnCost += cost;
-      const reading = this.read(context, { isAtTurn: true, ...call }, bytes, undefined, frontier);
-      return reading.finally(() => (this.#atTurnCost -= cost));
+      this.#grantedCost += cost;
+      const reading = this.read(context, { hasGrant: true, ...call }, bytes, undefined, frontier);
+      return reading.finally(() => (this.#grantedCost -= cost));
     }
     this.#regions.scopes.mustCover(call);
     if (call.kind === 'scan') return new PageWalk(this.#regions, context, call, frontier).read();

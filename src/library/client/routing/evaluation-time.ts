@@ -3,8 +3,8 @@
  *
  * A TTL starts at the time at which its write is evaluated. The leader of a region chooses that time itself, just
  * before it proposes. A two-phase commit takes it from its startTs, and a Redis gateway from its snapshot, and both may
- * then wait for an election or for their turn. They therefore check the age of that time before they ask to commit, and
- * evaluate the write again if it is stale.
+ * then wait for an election or for their grant. They therefore check the age of that time before they ask to commit,
+ * and evaluate the write again if it is stale.
  *
  * The repeats are bounded, so a write commits even if every attempt is slow. The delay then counts against its TTL.
  */

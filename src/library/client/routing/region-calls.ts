@@ -142,7 +142,7 @@ export class RegionCalls {
    * Locks may follow each other without a gap. A read that meets one therefore continues at a timestamp as soon as PD
    * has issued it, and ignores the locks of later transactions. A plain write names a holder, so that the leader keeps
    * new locks off its rows.
-   * @throws (rejects) NokvError NOKV_KEY_LOCKED if a write has to queue (write/write-turn.ts); the errors of
+   * @throws (rejects) NokvError NOKV_KEY_LOCKED if a write has to queue (write/contended-writes.ts); the errors of
    * `CallQueue.run`
    */
   async send(context: CallContext, given: Call, bytes: number, route: Route | undefined): Promise<Result> {
@@ -165,12 +165,12 @@ export class RegionCalls {
         if (takesSnapshot && isRead(call) && this.routes.isSplit && readTs?.hasFailed !== false) {
           readTs = this.#requestSnapshot(context);
         }
-        // Only a turn tells a write when its wait is over, which is when its TTLs have to start.
-        const takesTurn = needsTurn(call) || context.evaluation?.hasTtl === true;
-        if (call.kind === 'write' && !takesTurn) {
+        // Only a grant tells a write when its wait is over, which is when its TTLs have to start.
+        const waitsForGrant = needsGrant(call) || context.evaluation?.hasTtl === true;
+        if (call.kind === 'write' && !waitsForGrant) {
           call = { holder: newHolder(this.env.random), ...call };
         }
-        if (takesTurn) await this.locks.resolveOrThrow(error, isFirst, context);
+        if (waitsForGrant) await this.locks.resolveOrThrow(error, isFirst, context);
         else await this.locks.beforeRetry(error, context);
       }
       if (readTs?.at !== undefined && isRead(call)) return this.send(context, { ...call, at: readTs.at }, bytes, route);
@@ -232,9 +232,9 @@ interface LaterSnapshot {
 }
 
 /**
- * True for a write that depends on more than its own keys. Plain writes need no turns, so all that wait for one lock
+ * True for a write that depends on more than its own keys. Plain writes need no grants, so all that wait for one lock
  * pass together.
  */
-const needsTurn = (call: Call): boolean => (call.kind === 'write' ? !isPlainWrite(call) : isBulkCall(call));
+const needsGrant = (call: Call): boolean => (call.kind === 'write' ? !isPlainWrite(call) : isBulkCall(call));
 
 const isRead = (call: Call): call is GetCall | ScanCall => call.kind === 'get' || call.kind === 'scan';

@@ -4,7 +4,7 @@
  *
  * - Room in the congestion window of its region and store (congestion-window.ts).
  * - One of the client's running slots. A request keeps its slot through its backoffs. The regions that lack a slot take
- *   turns.
+ *   grants.
  *
  * The requests to a region that makes no progress keep their slots until they time out, and would block those to all
  * other regions. Such a stalled region therefore moves to a second pool of slots. Its first success moves it back.

@@ -1,6 +1,6 @@
 /**
  * The commit of one attempt of a managed transaction, or of a batch of Redis commands, on a cluster. After a conflict,
- * the retry waits for its turn in the leaders' queues (contention.ts). The retries of one client first line up by key
+ * the retry waits for its grant in the leaders' queues (contention.ts). The retries of one client first line up by key
  * (engine/concurrency/wait-lines.ts), so only the oldest of them queues there.
  */
 
@@ -17,9 +17,9 @@ import type { Result } from '../../../cluster/rpc/messages/calls.js';
 import { isAtomicOperation, type Unchanged, type WriteCall } from '../../../cluster/rpc/messages/kv.js';
 import { CONTENDED_KEYS_MAX, type Ticket } from '../../../engine/concurrency/wait-lines.js';
 import { conflictOn } from '../../../engine/shown-key.js';
+import { contendedKey, readsOf } from '../write/contended-writes.js';
 import { type Contention, isGuard } from '../write/contention.js';
 import { rangeAsRead } from '../write/reserve-rows.js';
-import { contendedKey, readsOf } from '../write/write-turn.js';
 import { rowName } from './write-buffer.js';
 
 /** An attempt remembers the bounds of this many scans. */
@@ -43,7 +43,7 @@ export class ManagedAttempt {
     this.#startedMs = calls.nowMs();
   }
 
-  /** The reads of this attempt name it, so that they count as those of a holder during its turn. */
+  /** The reads of this attempt name it, so that they count as those of a holder during its grant. */
   get contention(): Contention {
     return this.#contention;
   }
@@ -58,7 +58,7 @@ export class ManagedAttempt {
     // A write without a read set cannot conflict with the holder of a line. The transaction to which the holder of a
     // reservation would yield may be waiting for that reservation.
     const isBlind = (call.unchanged ?? []).length === 0;
-    if (!isBlind && this.#contention.holder === undefined) checkTurn(ticket, call);
+    if (!isBlind && this.#contention.holder === undefined) checkGrant(ticket, call);
     try {
       const result = await send(this.#contention);
       const changed = result.kind === 'write' ? call.unchanged?.[result.unmet] : undefined;
@@ -107,7 +107,7 @@ export class ManagedAttempt {
 /**
  * @throws ConflictError if the commit would overtake a transaction of this client that has waited for one of its keys
  */
-function checkTurn(ticket: Ticket, call: WriteCall): void {
+function checkGrant(ticket: Ticket, call: WriteCall): void {
   if (!ticket.mayHaveToYield) return;
   const held = call.operations.find((one) => !isAtomicOperation(one) && ticket.mustYield(rowName(one.family, one.key)));
   if (held === undefined) return;

@@ -1,7 +1,7 @@
 /**
  * Divides a write among the regions that hold its keys. A write within one region goes to that region as it is, and any
- * other runs a two-phase commit (two-phase-commit.ts). A write that meets a lock or a reservation waits for its turn
- * (write-turn.ts).
+ * other runs a two-phase commit (two-phase-commit.ts). A write that meets a lock or a reservation waits for its grant
+ * (contended-writes.ts).
  *
  * A write keeps its request id through all retries, so the client never forgets that an earlier attempt is in doubt.
  */
@@ -16,24 +16,24 @@ import type { ClusterReads } from '../routing/cluster-reads.js';
 import { EvaluationTime } from '../routing/evaluation-time.js';
 import type { RegionCalls } from '../routing/region-calls.js';
 import { isStaleEpoch, resultOf, type ResultOf } from '../routing/results.js';
+import { ContendedWrites, type GrantHost } from './contended-writes.js';
 import type { Contention } from './contention.js';
 import { largeCommit, type LargeWrite } from './large-commit.js';
 import { type RangeWrite, type RangeWriteHost, prepareRanges } from './range-write.js';
 import { routeOfOneKey, splitWrite, type Write, type WritePart } from './split-write.js';
 import { type CommitStep, twoPhaseCommit, type TwoPhaseHost } from './two-phase-commit.js';
-import { type TurnHost, WriteTurns } from './write-turn.js';
 
 export class ClusterWrites {
   readonly #regions: RegionCalls;
   readonly #reads: ClusterReads;
-  readonly #turns: WriteTurns;
+  readonly #contended: ContendedWrites;
   readonly #twoPhase: TwoPhaseHost;
 
-  constructor(regions: RegionCalls, reads: ClusterReads, turnHost: TurnHost) {
+  constructor(regions: RegionCalls, reads: ClusterReads, grantHost: GrantHost) {
     const { env, queue, locks } = regions;
     this.#regions = regions;
     this.#reads = reads;
-    this.#turns = new WriteTurns(turnHost);
+    this.#contended = new ContendedWrites(grantHost);
     const run = (context: CallContext, call: Call, regionId: number): Promise<Result> =>
       queue.run(context, call, 0, regionId).catch((error: unknown) => {
         regions.snapshots.noteError(error);
@@ -75,7 +75,7 @@ export class ClusterWrites {
       return regions.retry(context, () => this.#write(context, own, bytes));
     };
     try {
-      return await this.#turns.run({ context, write: call, contention }, attempt);
+      return await this.#contended.run({ context, write: call, contention }, attempt);
     } catch (error) {
       throw context.failure(error);
     }
@@ -197,7 +197,7 @@ export class ClusterWrites {
     const clears = call.kind === 'piece' ? [] : [rangeOfBulkCall(call)];
     const write = { conditions: [], operations: [], clears };
     context.restartTimeout(regions.queue.timeoutMs);
-    return this.#turns.run({ context, write }, attempt);
+    return this.#contended.run({ context, write }, attempt);
   }
 
   /** See `ClusterCalls.writeLarge`. */

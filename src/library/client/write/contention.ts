@@ -66,7 +66,7 @@ export class Contention {
   expectedLossMs: number | undefined = undefined;
   /**
    * An unused timestamp from PD, or 0. The next write takes it as its startTs, instead of waiting for PD during its
-   * turn.
+   * grant.
    */
   spareTs = 0;
   /**
@@ -116,14 +116,14 @@ export class Contention {
     const reads = unchanged.filter(({ listedAtMs }) => listedAtMs === undefined);
     this.#rows = [...endsOf(reads), ...this.#written];
     this.#writtenBytes = sizeOfOperations(operations);
-    // A turn may have been lost because its lease ended during the wait for a later region, so each lease is twice as
+    // A grant may have been lost because its lease ended during the wait for a later region, so each lease is twice as
     // long as the last.
     const leaseMs = Math.max(2 * this.#leaseMs, LEASE_MS_MIN + LEASE_FACTOR * this.attemptMs);
     this.#leaseMs = this.isLarge ? LEASE_MS_MAX : Math.min(LEASE_MS_MAX, Math.ceil(leaseMs));
   }
 
   /**
-   * A call can lose its turn on a key that its previous attempt has not touched. If that happens again in the same
+   * A call can lose its grant on a key that its previous attempt has not touched. If that happens again in the same
    * region, the key probably moves, like one that is derived from a counter, and the next attempt would lose on yet
    * another one. The call then reserves the prefix that this key shares with the nearest of those. A key that leaves
    * this prefix widens it at the next loss.
@@ -149,7 +149,7 @@ export class Contention {
   }
 
   /**
-   * Waits for the turn of a managed transaction or a batch of Redis commands, which may stand in a long line. See
+   * Waits for the grant of a managed transaction or a batch of Redis commands, which may stand in a long line. See
    * `reserve`.
    */
   reservePatiently(): Promise<boolean> {
@@ -158,14 +158,14 @@ export class Contention {
   }
 
   /**
-   * Waits for the call's turn, at most until the monotonic time `endMs`. Resolves to false after a timeout, and never
+   * Waits for the call's grant, at most until the monotonic time `endMs`. Resolves to false after a timeout, and never
    * rejects.
    */
   async reserve(endMs: number): Promise<boolean> {
     // A call that kept some rows while it waits for others could close a cycle of waits.
     this.release();
     const { calls, random } = this.#host;
-    // The turn of a large write has no time limit, so it must not hold up the writers of other keys.
+    // The grant of a large write has no time limit, so it must not hold up the writers of other keys.
     const moving = this.isLarge ? [] : this.#movingRanges;
     const written = this.#written;
     // Unrelated transactions read the same guard rows, so they would take turns if they reserved them. A call therefore

@@ -1,6 +1,6 @@
 /**
  * The client's side of reservations (raftstore/execute/reservations.ts). A reservation is only advice, so this file
- * ignores failures: the caller then goes on without its turn, and its own calls report an outage.
+ * ignores failures: the caller then goes on without its grant, and its own calls report an outage.
  */
 
 import { hasCode, TimeoutError } from '../../../base/errors.js';
@@ -11,8 +11,8 @@ import { type ReserveCall, type RowKey, STILL_WAITING } from '../../../cluster/r
 import { CallContext } from '../routing/call-context.js';
 import type { RegionCalls } from '../routing/region-calls.js';
 import type { Route } from '../routing/routes.js';
+import type { GrantSlots } from './grant-slots.js';
 import { splitWrite, type WritePart } from './split-write.js';
-import type { TurnSlots } from './turn-slots.js';
 
 /** The interval between the renewals of a reservation, and the number of reads that each of them names. */
 const RENEW_MS = 500;
@@ -35,7 +35,7 @@ export interface ReserveRequest extends Pick<ReserveCall, 'holder' | 'leaseMs' |
 export interface Reserved {
   /**
    * True if a request has timed out, because of an outage or a lock that lasts. After other failures the caller just
-   * has no turn.
+   * has no grant.
    */
   readonly hasTimedOut: boolean;
   release(): void;
@@ -52,11 +52,11 @@ export function rangeAsRead({ family, start, end }: RowRange): Unchanged {
 
 /**
  * Waits in the leaders' queues until the rows are reserved and free of locks, or until the monotonic time `endMs`.
- * Resolves to undefined if the call has not even got a slot by then (turn-slots.ts). It never rejects.
+ * Resolves to undefined if the call has not even got a slot by then (grant-slots.ts). It never rejects.
  */
 export async function reserveRows(
   regions: RegionCalls,
-  slots: TurnSlots,
+  slots: GrantSlots,
   request: ReserveRequest,
   endMs: number,
 ): Promise<Reserved | undefined> {
@@ -68,11 +68,11 @@ export async function reserveRows(
   const parts = split(regions, request.reads).toSorted((a, b) => compareStarts(a.route.start, b.route.start));
   let hasTimedOut = false;
   for (const { route, unchanged } of parts) {
-    let error = await waitForTurn(regions, request, route, unchanged, endMs);
+    let error = await waitForGrant(regions, request, route, unchanged, endMs);
     for (const fallback of request.fallbacks) {
       if (!hasCode(error, 'NOKV_DENIED')) break;
       const rows = split(regions, fallback).find((part) => part.route === route)?.unchanged ?? [];
-      if (rows.length > 0) error = await waitForTurn(regions, request, route, rows, endMs);
+      if (rows.length > 0) error = await waitForGrant(regions, request, route, rows, endMs);
     }
     hasTimedOut = error instanceof TimeoutError;
     if (hasTimedOut) break;
@@ -94,7 +94,7 @@ const split = ({ routes }: RegionCalls, unchanged: readonly Unchanged[]): readon
 /**
  * Repeats the call for as long as the leader reports a line. Resolves to the error of the last call, if it has failed.
  */
-async function waitForTurn(
+async function waitForGrant(
   regions: RegionCalls,
   request: ReserveRequest,
   route: Route,

@@ -32,7 +32,7 @@
  * it receives the commit, which saves a round trip. That store records a rollback if PD does not answer.
  *
  * A new attempt follows after a slow PD or expired locks. After a lock or a reservation, the caller first waits for its
- * turn (write-turn.ts). An attempt is also rolled back if its TTLs have started too long before step 4
+ * grant (contended-writes.ts). An attempt is also rolled back if its TTLs have started too long before step 4
  * (evaluation-time.ts).
  */
 
@@ -48,8 +48,8 @@ import type { RowKey, TransactionId } from '../../../cluster/rpc/messages/txn.js
 import type { CallContext, ContextEnv } from '../routing/call-context.js';
 import { type EvaluationTime, STALE_TIME } from '../routing/evaluation-time.js';
 import { type Decision, lockOf, type LockResolver, resolveRegion, type SendTxnStep } from '../routing/lock-resolver.js';
+import { contendedKey } from './contended-writes.js';
 import type { Write, WritePart } from './split-write.js';
-import { contendedKey } from './write-turn.js';
 
 /** Each request gets a step of the call's context, which records whether that request is in doubt. */
 export interface TwoPhaseHost {
@@ -140,7 +140,7 @@ export async function twoPhaseCommit(
   };
   return commitWithRetries(host, commit, startTs, (start, commitTsMs, sinceMs) => {
     if (hasTtl) evaluation?.begin(sinceMs);
-    const plan = { write, parts, locking, commitTsMs, takesTurns: true, commitsAbove, findStaleness };
+    const plan = { write, parts, locking, commitTsMs, waitsForGrant: true, commitsAbove, findStaleness };
     // The primary's store may be the only one that cannot reach PD, so a later attempt gets its commitTs through any
     // node.
     commitsAbove = false;
@@ -209,10 +209,10 @@ export interface CommitPlan {
   /** How long the attempt waits for its commitTs. */
   readonly commitTsMs: number;
   /**
-   * If true, a lock ends the commit, as a reservation always does, and the caller waits for its turn. Otherwise it
+   * If true, a lock ends the commit, as a reservation always does, and the caller waits for its grant. Otherwise it
    * backs off.
    */
-  readonly takesTurns?: boolean;
+  readonly waitsForGrant?: boolean;
   /** If true, the primary's store gets the commitTs. */
   readonly commitsAbove?: boolean;
   /** Called just before the commit point. If it returns an error, the attempt is rolled back for that reason. */
@@ -267,7 +267,7 @@ export class Commit {
   #canRetryAfter(error: unknown): error is Error {
     const { startTs, unchanged = [] } = this.#plan.write;
     const isBlind = startTs === undefined && unchanged.length === 0;
-    if (lockOf(error) !== undefined) return this.#plan.takesTurns !== true;
+    if (lockOf(error) !== undefined) return this.#plan.waitsForGrant !== true;
     return error instanceof ConflictError && isBlind && contendedKey(error) === undefined;
   }
 
@@ -339,7 +339,7 @@ export class Commit {
   }
 
   /**
-   * Prewrites one region. With `takesTurns`, it waits for no lock, because its caller queues instead. Otherwise it
+   * Prewrites one region. With `waitsForGrant`, it waits for no lock, because its caller queues instead. Otherwise it
    * waits only for the locks of younger transactions, which prevents deadlocks.
    * @throws (rejects) NokvError NOKV_KEY_LOCKED for a lock for which it does not wait
    */
@@ -356,7 +356,7 @@ export class Commit {
         if (context.isInDoubt) this.#locked.add(part);
         const lock = lockOf(error);
         if (lock === undefined) throw error;
-        if (this.#plan.takesTurns === true) await host.locks.resolveOrThrow(error, isFirst, context);
+        if (this.#plan.waitsForGrant === true) await host.locks.resolveOrThrow(error, isFirst, context);
         else if (await host.locks.resolve(lock, context)) context.mustHaveTime(error as Error);
         else if (lock.transaction.startTs < this.#id.startTs) throw error;
         else await context.wait(error as Error);

@@ -247,7 +247,7 @@ export class CallGroupBuilder implements OpenCallGroup {
     // This call also seals the open group.
     const writer = parts.writer('write') as Writer;
     const results = new Results();
-    if (writer.isRemote) results.done = writer.turns.guard(results.done);
+    if (writer.isRemote) results.done = writer.grants.guard(results.done);
     this.#unsettled.push((this.#newest = results));
     this.#settled = undefined;
     if (!this.#isSealScheduled) runSoon(this.#sealAsScheduled);

@@ -34,7 +34,7 @@ export interface CallGroupSender {
   /** False while the owner may refuse one key and accept another. */
   readonly mayShare: boolean;
   /** `guard` wraps the result of a write. It must be called in the async context of the write's caller. */
-  readonly turns: { guard(done: Promise<void>): Promise<void> };
+  readonly grants: { guard(done: Promise<void>): Promise<void> };
   writeCallGroup(group: CallGroup, durability: Durability): Promise<Refusals>;
 }
 

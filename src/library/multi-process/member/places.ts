@@ -1,9 +1,9 @@
 /**
- * The wait lines inside a member (engine/concurrency/wait-lines.ts). A transaction may request a turn from the owner only while
- * it holds its lines here, so the member has one place per key at the owner. A stopped member thus stalls a key for one
- * lease, however many of its transactions wait.
+ * The wait lines inside a member (engine/concurrency/wait-lines.ts). A transaction may request a grant from the owner
+ * only while it holds its lines here, so the member has one place per key at the owner. A stopped member thus stalls a
+ * key for one lease, however many of its transactions wait.
  *
- * A request for a turn stays unanswered while other transactions run, and their functions may await writes. Such
+ * A request for a grant stays unanswered while other transactions run, and their functions may await writes. Such
  * requests therefore have a window of their own, beside that of the ordered writes (requests.ts).
  */
 
@@ -11,14 +11,14 @@ import type { Clock } from '../../../base/env.js';
 import { Fifo } from '../../../base/fifo.js';
 import { runSoon } from '../../../base/time/microtask.js';
 import type { Reservation } from '../../../engine/concurrency/reservation.js';
-import { CONTENDED_KEYS_MAX, type Turn as Place, WaitLines } from '../../../engine/concurrency/wait-lines.js';
+import { CONTENDED_KEYS_MAX, type LinePlace, WaitLines } from '../../../engine/concurrency/wait-lines.js';
 import { mergeSpans } from '../../../engine/encoded-ranges.js';
+import { linesOf } from '../grant-lines.js';
 import type { KeySets } from '../operations.js';
-import { linesOf } from '../turn-lines.js';
 import { type Request, type Requests, WINDOW_BYTES, WINDOW_REQUESTS } from './requests.js';
 
 /**
- * A commit that also requests a turn waits inside the window of the writes. These limits leave most of that window
+ * A commit that also requests a grant waits inside the window of the writes. These limits leave most of that window
  * free.
  */
 const COMMITS_MAX = WINDOW_REQUESTS / 8;
@@ -30,14 +30,14 @@ export class Places {
   readonly #requests: Requests;
   readonly #lines: WaitLines;
   /** The places that have got their lines, and have not been left. */
-  readonly #held = new Map<Reservation, Place>();
+  readonly #held = new Map<Reservation, LinePlace>();
   /** The requests that have got their lines, and wait for room in the window. */
   readonly #unsent = new Fifo<Request>();
   /**
    * The only place of the member. It joins its lines only when a second place appears, which saves that work in most
    * commits.
    */
-  #lone: Place | undefined = undefined;
+  #lone: LinePlace | undefined = undefined;
   #inFlight = 0;
   #bytesInFlight = 0;
 
@@ -46,7 +46,9 @@ export class Places {
     this.#lines = new WaitLines(clock);
   }
 
-  /** Takes the lines of a commit if they are free. Returns true if the commit may then request a turn for its retry. */
+  /**
+   * Takes the lines of a commit if they are free. Returns true if the commit may then request a grant for its retry.
+   */
   tryTake(reservation: Reservation, sets: KeySets<string>, valueBytes: number): boolean {
     if (this.#held.size >= COMMITS_MAX) return false;
     const { written, read, deleted, scanned } = sets;
@@ -68,7 +70,7 @@ export class Places {
   }
 
   /**
-   * Sends a deferred request for a turn once the reservation holds its lines. `written` has the keys that the request
+   * Sends a deferred request for a grant once the reservation holds its lines. `written` has the keys that the request
    * lists as written.
    */
   enqueue(reservation: Reservation, written: readonly string[], request: Request): void {
@@ -84,7 +86,7 @@ export class Places {
     };
     const keys = linesOf(written, reservation.remembered.spans, reservation.coversAll);
     // The microtask puts the request right behind the commit that has freed the lines, so both share a round trip.
-    const place: Place = {
+    const place: LinePlace = {
       age: reservation.lineAge,
       keys,
       start: () => runSoon(begin),
@@ -115,7 +117,7 @@ export class Places {
     }
   }
 
-  /** Called when the owner has granted the turn. A function that hangs loses its place here as it does there. */
+  /** Called when the owner has announced the grant. A function that hangs loses its place here as it does there. */
   startLease(reservation: Reservation): void {
     const place = this.#held.get(reservation);
     if (place !== undefined) place.untilMs = this.#lines.clock.monotonicMs() + reservation.leaseMs;

@@ -40,8 +40,8 @@ import {
   REQUEST_ITEMS_MAX,
   violation,
 } from '../protocol.js';
+import { HeldGrants } from './grants.js';
 import { type Priority, Request, type Requests, resultOf } from './requests.js';
-import { GrantedTurns } from './turns.js';
 
 /** A shared request takes no more writes once it has this size. */
 const SHARED_BYTES_MAX = 64 * KIB;
@@ -50,7 +50,7 @@ const SCRATCH_BYTES = 4 * SHARED_BYTES_MAX;
 const EMPTY_CALLS_PER_TURN = 32;
 /** Keeps about 2,000 grouped rows in flight, because the renewal of a lock cannot pass those in the socket. */
 const GROUPED_ROW_WEIGHT = 2 * KIB;
-const NO_TURN = 0;
+const NO_GRANT = 0;
 
 function flagOf(durability: WriteDurability): number {
   if (durability === 'disk') return FLAG_DISK;
@@ -60,7 +60,7 @@ function flagOf(durability: WriteDurability): number {
 export class RequestWriter implements RemoteWriter, CallGroupSender {
   readonly isRemote = true;
   readonly turnBudget: TurnBudget;
-  readonly turns: GrantedTurns;
+  readonly grants: HeldGrants;
   /**
    * False while the owner may refuse one key and accept another. A refusal of a shared request would fail all its
    * writes.
@@ -88,7 +88,7 @@ export class RequestWriter implements RemoteWriter, CallGroupSender {
   constructor(env: Env, requests: Requests) {
     this.#requests = requests;
     this.turnBudget = new TurnBudget(env.clock, EMPTY_CALLS_PER_TURN);
-    this.turns = new GrantedTurns(env, requests);
+    this.grants = new HeldGrants(env, requests);
   }
 
   write(
@@ -113,8 +113,8 @@ export class RequestWriter implements RemoteWriter, CallGroupSender {
     // The other writes of a shared request must not be acknowledged as early as a deferred step.
     const shared = isSmall && durability !== DEFERRED ? this.#shared : undefined;
     if (shared === undefined) {
-      this.#begin(operations).varint(NO_TURN);
-      return this.turns.guard(this.#addWrite(operations, flagOf(durability)).promise);
+      this.#begin(operations).varint(NO_GRANT);
+      return this.grants.guard(this.#addWrite(operations, flagOf(durability)).promise);
     }
     const { length } = this.#body;
     try {
@@ -134,7 +134,7 @@ export class RequestWriter implements RemoteWriter, CallGroupSender {
   #openShared(bytes: number): Request {
     this.#mustTake(bytes);
     this.#body.reset();
-    this.#body.varint(NO_TURN);
+    this.#body.varint(NO_GRANT);
     runSoon(this.seal);
     return (this.#shared = new Request(KIND_WRITE, 'ordered'));
   }
@@ -142,7 +142,7 @@ export class RequestWriter implements RemoteWriter, CallGroupSender {
   #joined(request: Request, durability: WriteDurability): Promise<void> {
     request.flags |= flagOf(durability);
     if (!this.mayShare || this.#body.length >= SHARED_BYTES_MAX || this.#mayBeHidden()) this.seal();
-    return this.turns.guard(request.promise);
+    return this.grants.guard(request.promise);
   }
 
   /** True if the owner may refuse single writes because of custom versions (engine/write/hidden-writes.ts). */
@@ -167,13 +167,13 @@ export class RequestWriter implements RemoteWriter, CallGroupSender {
   ): Promise<Uint8Array> {
     let request: Request;
     try {
-      this.#begin(operations).varint(NO_TURN);
+      this.#begin(operations).varint(NO_GRANT);
       request = this.#addWrite(operations, flagOf(durability) | (isRenewal ? FLAG_URGENT | FLAG_RENEWAL : 0));
     } catch (error) {
       await this.turnBudget.spend();
       throw error;
     }
-    await this.turns.guard(request.promise);
+    await this.grants.guard(request.promise);
     return request.value;
   }
 
@@ -181,7 +181,7 @@ export class RequestWriter implements RemoteWriter, CallGroupSender {
     const operations = operationsOf(calls, parts.env.clock.nowMs());
     mustFit(operations.length);
     const body = this.#begin(operations);
-    body.varint(NO_TURN);
+    body.varint(NO_GRANT);
     const collections = writeCalls(body, calls);
     const request = this.#endWrite(operations, flagOf(durability) | FLAG_CALL_GROUP | (isAtomic ? FLAG_ATOMIC : 0));
     request.weight = operations.length * GROUPED_ROW_WEIGHT;
@@ -200,45 +200,45 @@ export class RequestWriter implements RemoteWriter, CallGroupSender {
     const sets = footprint && keySetsOf(footprint);
     mustFit(operations.length + (sets === undefined ? 0 : itemsOf(sets)));
     const body = this.#begin(operations);
-    const turn = this.turns.take(reservation);
-    body.varint(turn);
-    let flags = flagOf(durability) | (turn === NO_TURN ? 0 : FLAG_URGENT);
+    const grant = this.grants.take(reservation);
+    body.varint(grant);
+    let flags = flagOf(durability) | (grant === NO_GRANT ? 0 : FLAG_URGENT);
     if (sets !== undefined) {
       const mayRetry = ticket?.mayRetry === true;
       flags |= FLAG_VALIDATED | (mayRetry ? FLAG_MAY_RETRY : 0);
       body.varint(sinceSeq);
-      // A lease asks the owner to answer a conflict with a turn, which saves the retry a round trip.
-      const wantsTurn =
+      // A lease asks the owner to answer a conflict with a grant, which saves the retry a round trip.
+      const wantsGrant =
         mayRetry &&
         reservation?.isFirstAndQuick === true &&
-        this.turns.places.tryTake(reservation, sets, bytesOf(operations));
-      body.varint(wantsTurn ? Math.ceil(reservation.leaseMs) : 0);
+        this.grants.places.tryTake(reservation, sets, bytesOf(operations));
+      body.varint(wantsGrant ? Math.ceil(reservation.leaseMs) : 0);
       writeKeySets(body, sets);
     }
     let request: Request | undefined;
     try {
       request = this.#addWrite(operations, flags);
       request.onVisible = () => {
-        if (reservation !== undefined) this.turns.places.leave(reservation);
+        if (reservation !== undefined) this.grants.places.leave(reservation);
         ticket?.leave();
       };
-      await this.turns.guard(request.promise);
+      await this.grants.guard(request.promise);
       return request.seq;
     } catch (error) {
       if (reservation !== undefined && sets !== undefined) {
-        this.#lines.set(reservation, contendedKeysOf(sets, turn !== NO_TURN, error));
+        this.#lines.set(reservation, contendedKeysOf(sets, grant !== NO_GRANT, error));
       }
       throw error;
     } finally {
       if (reservation !== undefined) {
-        if (request?.hasTurn === true) this.turns.add(reservation, request.id);
-        else this.turns.places.leave(reservation);
+        if (request?.hasGrant === true) this.grants.add(reservation, request.id);
+        else this.grants.places.leave(reservation);
       }
     }
   }
 
   async reserve(reservation: Reservation): Promise<void> {
-    if (this.turns.has(reservation)) return;
+    if (this.grants.has(reservation)) return;
     const { keys, spans } = reservation.remembered;
     const body = this.#begin([]);
     body.varint(Math.ceil(reservation.leaseMs));
@@ -247,29 +247,29 @@ export class RequestWriter implements RemoteWriter, CallGroupSender {
     writeKeySets(body, { written, deleted: [], read: [...keys], scanned: spans });
     const request = new Request(KIND_RESERVE, 'urgent');
     request.isDeferred = true;
-    this.turns.places.enqueue(reservation, written, this.#add(request));
+    this.grants.places.enqueue(reservation, written, this.#add(request));
     await request.promise;
-    this.turns.add(reservation, request.id);
+    this.grants.add(reservation, request.id);
   }
 
   holds(reservation: Reservation): boolean {
-    return this.turns.has(reservation);
+    return this.grants.has(reservation);
   }
 
   release(reservation: Reservation): void {
-    this.turns.release(reservation);
+    this.grants.release(reservation);
   }
 
   untilWritten(): Promise<void> | undefined {
     this.seal();
     const settled = this.#requests.plainWrites.untilSettled();
-    return settled && this.turns.guard(settled);
+    return settled && this.grants.guard(settled);
   }
 
   sync(): Promise<void> {
     const synced = this.call('sync', undefined);
     this.hasUnsynced = false;
-    return this.turns.guard(synced);
+    return this.grants.guard(synced);
   }
 
   /** Resolves when the writes that the owner has published so far are as durable as they have asked to be. */
@@ -384,12 +384,12 @@ function keySetsOf({ writes, reads }: Footprint): KeySets<string> {
 }
 
 /**
- * A commit that has lost a read despite its turn may have lost to a slow older turn, so its retry also waits for the
+ * A commit that has lost a read despite its grant may have lost to a slow older grant, so its retry also waits for the
  * keys that it only reads. Unrelated transactions must not take turns, so the guard rows stay out, and so do all reads
  * after any other kind of conflict.
  */
-function contendedKeysOf({ written, read }: KeySets<string>, hadTurn: boolean, error: unknown): readonly string[] {
-  const rivalled = hadTurn && hasLostRead(error) ? read.filter((text) => !isGuardText(text)) : [];
+function contendedKeysOf({ written, read }: KeySets<string>, hadGrant: boolean, error: unknown): readonly string[] {
+  const rivalled = hadGrant && hasLostRead(error) ? read.filter((text) => !isGuardText(text)) : [];
   return written.concat(rivalled).slice(0, CONTENDED_KEYS_MAX);
 }
 

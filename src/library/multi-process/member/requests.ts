@@ -95,7 +95,7 @@ export class Request {
   seq = 0;
   value: Uint8Array = EMPTY_BYTES;
   /** True if a conflict has come with a reservation, which has the id of this request. */
-  hasTurn = false;
+  hasGrant = false;
   onSettled: (() => void) | undefined = undefined;
   /** Called if the owner reports that a commit is visible, and waits for its sync. */
   onVisible: (() => void) | undefined = undefined;
@@ -244,10 +244,10 @@ export class Requests {
     request.resolve();
   }
 
-  fail(id: number, error: unknown, hasTurn = false): void {
+  fail(id: number, error: unknown, hasGrant = false): void {
     const request = this.#take(id);
     if (request === undefined) return;
-    request.hasTurn = hasTurn;
+    request.hasGrant = hasGrant;
     request.reject(error);
   }
 

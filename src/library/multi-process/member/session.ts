@@ -201,12 +201,12 @@ export class Session implements LinkUser {
       const progress = PROGRESS.read(reader);
       if (reader.ok) this.onProgress(progress);
     } else if (kind === KIND_FAILURE) {
-      const [id, hasTurn] = [reader.read(), reader.bool()];
-      requests.fail(id, readFailure(reader), hasTurn);
+      const [id, hasGrant] = [reader.read(), reader.bool()];
+      requests.fail(id, readFailure(reader), hasGrant);
     } else if (kind === KIND_VISIBLE) {
       requests.madeVisible(reader.read());
     } else if (kind === KIND_BLOCKING) {
-      this.writer.turns.onBlocking(reader.read());
+      this.writer.grants.onBlocking(reader.read());
     } else if (kind !== KIND_HEARTBEAT) {
       throw violation('an unknown message');
     }

@@ -26,7 +26,7 @@ import { receiptPrefixOf } from '../receipts.js';
 const REQUEST_BYTES = 512;
 const ITEM_BYTES = 384;
 const PAUSE_BYTES = 32 * MIB;
-/** The limit that also holds during a turn. It leaves room for one request of the largest size. */
+/** The limit that also holds during a grant. It leaves room for one request of the largest size. */
 const OPEN_BYTES_MAX = 2 * PAUSE_BYTES + REQUEST_BYTES_MAX + ITEM_BYTES * REQUEST_ITEMS_MAX;
 
 /** An open request. */
@@ -57,8 +57,8 @@ export class ConnectedMember {
   readonly #connection: Connection;
   readonly #receiptKeys: Uint8Array[] = [];
   #openBytes = 0;
-  /** The member's turns that have begun and not ended. */
-  #turns = 0;
+  /** The member's grants that have begun and not ended. */
+  #grants = 0;
   #isPaused = false;
 
   constructor(channel: Channel, connection: Connection, memberId: string, sinceMs: number, version: number) {
@@ -85,14 +85,14 @@ export class ConnectedMember {
     return openRequest;
   }
 
-  /** Accounts for a turn, which takes `bytes` of memory, until `endTurn`. */
-  beginTurn(bytes: number): void {
-    this.#turns++;
+  /** Accounts for a grant, which takes `bytes` of memory, until `endGrant`. */
+  beginGrant(bytes: number): void {
+    this.#grants++;
     this.#charge(bytes);
   }
 
-  endTurn(bytes: number): void {
-    this.#turns--;
+  endGrant(bytes: number): void {
+    this.#grants--;
     this.#charge(-bytes);
   }
 
@@ -103,9 +103,9 @@ export class ConnectedMember {
   }
 
   regulate(): void {
-    // The commit that ends a turn must get through, or the turn would stall other writes for its whole lease and
+    // The commit that ends a grant must get through, or the grant would stall other writes for its whole lease and
     // protect nothing.
-    const isFull = this.#openBytes > PAUSE_BYTES && this.#turns === 0;
+    const isFull = this.#openBytes > PAUSE_BYTES && this.#grants === 0;
     const mustPause = isFull || this.channel.isCongested;
     if (mustPause === this.#isPaused) return;
     this.#isPaused = mustPause;
@@ -125,16 +125,16 @@ export class ConnectedMember {
     writeFailure(this.#beginFailure(openRequest, false), error);
   }
 
-  /** With `hasTurn`, the member now holds a reservation that has the id of the request. */
-  failWithConflict(openRequest: OpenRequest, conflict: Conflict, hasTurn: boolean): void {
-    writeConflict(this.#beginFailure(openRequest, hasTurn), conflict);
+  /** With `hasGrant`, the member now holds a reservation that has the id of the request. */
+  failWithConflict(openRequest: OpenRequest, conflict: Conflict, hasGrant: boolean): void {
+    writeConflict(this.#beginFailure(openRequest, hasGrant), conflict);
   }
 
-  #beginFailure({ id, bytes }: OpenRequest, hasTurn: boolean): ByteWriter {
+  #beginFailure({ id, bytes }: OpenRequest, hasGrant: boolean): ByteWriter {
     this.#charge(-bytes);
     const writer = this.channel.begin(KIND_FAILURE);
     writer.varint(id);
-    writer.bool(hasTurn);
+    writer.bool(hasGrant);
     return writer;
   }
 }

@@ -243,7 +243,7 @@ export class MemberServer {
     if (!isWelcomed) throw violation('a request before the welcome');
     if (kind === KIND_WRITE) writes.onWrite(member, reader);
     else if (kind === KIND_RESERVE) writes.onReserve(member, reader);
-    else if (kind === KIND_RELEASE) writes.turns.end(writes.turns.find(member, reader.read()));
+    else if (kind === KIND_RELEASE) writes.grants.end(writes.grants.find(member, reader.read()));
     else if (kind === KIND_CALL) calls.onCall(reader);
     else throw violation('an unknown message');
   }
@@ -265,7 +265,7 @@ export class MemberServer {
     this.#channels.delete(member.channel);
     this.#members.delete(member.memberId);
     this.#writes.scheduler.remove(member);
-    this.#writes.turns.endAllOf(member);
+    this.#writes.grants.endAllOf(member);
     calls.close();
   }
 

@@ -51,9 +51,9 @@ import {
 import { beginReceipt, receiptPut, writeInDoubt } from '../receipts.js';
 import { Collections } from './collections.js';
 import type { OpenRequest, ConnectedMember, Step } from './connected-member.js';
+import { type Grant, type GrantRequest, GrantTable } from './grants.js';
 import type { Publisher } from './publisher.js';
 import { Scheduler } from './scheduler.js';
-import { type Turn, type TurnRequest, TurnTable } from './turns.js';
 import { conflictWith, findConflict } from './validation.js';
 
 /** Stands in for the value of a receipt while the write queue makes room for it. */
@@ -68,7 +68,7 @@ function durabilityIn(flags: number): WriteDurability {
 
 interface Validation {
   readonly sinceSeq: number;
-  /** The lease of the turn with which the member wants a conflict answered, or 0. */
+  /** The lease of the grant with which the member wants a conflict answered, or 0. */
   readonly leaseMs: number;
   readonly sets: KeySets;
 }
@@ -78,7 +78,7 @@ export class Writes {
   readonly queue: WriteQueue;
   readonly publisher: Publisher;
   readonly scheduler: Scheduler;
-  readonly turns: TurnTable;
+  readonly grants: GrantTable;
   /** The owner does not know when the members' transactions began, so it tracks all writes. */
   readonly recent: RecentWrites;
   readonly receipt = new ByteWriter();
@@ -89,7 +89,7 @@ export class Writes {
     this.queue = queue;
     this.publisher = publisher;
     this.scheduler = new Scheduler(queue);
-    this.turns = new TurnTable(parts.env.clock, () => this.scheduler.run());
+    this.grants = new GrantTable(parts.env.clock, () => this.scheduler.run());
     this.recent = new RecentWrites(parts.options.transactionHistoryBytes);
     this.recent.floor = queue.lastSeq;
     queue.track(this.recent);
@@ -106,16 +106,16 @@ export class Writes {
     if (!reader.ok) throw violation('a malformed reservation');
     const openRequest = member.open(id, reader.at - start, itemsOf(sets));
     const run = (): boolean => {
-      this.requestTurn({ member, openRequest, sets, coversAll, leaseMs }, () => member.succeed(openRequest));
+      this.requestGrant({ member, openRequest, sets, coversAll, leaseMs }, () => member.succeed(openRequest));
       return true;
     };
     this.scheduler.add(member, { run }, false);
   }
 
-  /** Calls `respond` when the turn is granted, and all writes before it are visible. */
-  requestTurn(request: TurnRequest, respond: () => void): void {
+  /** Calls `respond` when the grant is announced, and all writes before it are visible. */
+  requestGrant(request: GrantRequest, respond: () => void): void {
     const leaseMs = Math.min(request.leaseMs, LEASE_MS_MAX);
-    this.turns.request({ ...request, leaseMs }, () =>
+    this.grants.request({ ...request, leaseMs }, () =>
       this.afterEarlierWrites(request.member, request.openRequest, true, respond),
     );
   }
@@ -151,21 +151,21 @@ class Write implements Step, BatchGuard<WriteGroup> {
   readonly #openRequest: OpenRequest;
   readonly #slot: number;
   readonly #flags: number;
-  readonly #turn: Turn | undefined;
+  readonly #grant: Grant | undefined;
   readonly #validation: Validation | undefined;
   readonly #operations: readonly BatchOperation[];
   /** Set if the operations are the rows of a call group, which the batch is derived from. */
   readonly #callGroup: CallGroup | undefined;
   /**
-   * The operations that the call group had when it first met a turn. A turn is only advice, so they need not be
+   * The operations that the call group had when it first met a grant. A grant is only advice, so they need not be
    * current.
    */
   #expected: readonly BatchOperation[] | undefined;
-  /** The write waits only for the turns that are older than this. */
+  /** The write waits only for the grants that are older than this. */
   #age = Infinity;
   /** True if the write has had to wait inside the write queue. */
   #hasStalled = false;
-  /** The monotonic time since which the write has waited for a turn. */
+  /** The monotonic time since which the write has waited for a grant. */
   #blockedSinceMs: number | undefined;
   #refusals = 0;
   #seq = 0;
@@ -177,7 +177,7 @@ class Write implements Step, BatchGuard<WriteGroup> {
     const id = reader.read();
     this.#slot = reader.read();
     this.#flags = reader.u8();
-    const turn = reader.read();
+    const grant = reader.read();
     this.#validation =
       this.#flags & FLAG_VALIDATED
         ? { sinceSeq: reader.read(), leaseMs: reader.read(), sets: readKeySets(reader) }
@@ -196,7 +196,7 @@ class Write implements Step, BatchGuard<WriteGroup> {
     this.#writes = writes;
     this.#member = member;
     this.#openRequest = member.open(id, reader.at - start, keys + this.#operations.length);
-    this.#turn = turn === 0 ? undefined : writes.turns.find(member, turn);
+    this.#grant = grant === 0 ? undefined : writes.grants.find(member, grant);
     this.isDelete = !this.#operations.some(isPut);
   }
 
@@ -212,7 +212,7 @@ class Write implements Step, BatchGuard<WriteGroup> {
     if (!this.isUrgent) this.#member.lastOrdered = this.#openRequest.id;
     if (conflict === undefined) this.#submit();
     else this.#onConflict(conflict);
-    this.#writes.turns.end(this.#turn);
+    this.#writes.grants.end(this.#grant);
     return true;
   }
 
@@ -226,18 +226,18 @@ class Write implements Step, BatchGuard<WriteGroup> {
 
   #findYield(): Conflict | undefined {
     const validation = this.#validation;
-    if (validation === undefined || (this.#flags & FLAG_MAY_RETRY) === 0 || this.#turn !== undefined) return undefined;
-    const key = this.#writes.turns.findHeld(validation.sets);
+    if (validation === undefined || (this.#flags & FLAG_MAY_RETRY) === 0 || this.#grant !== undefined) return undefined;
+    const key = this.#writes.grants.findHeld(validation.sets);
     return key && conflictWith('write', validation.sinceSeq, { key, seq: 0 });
   }
 
   #mustWait(): boolean {
     if (this.#flags & FLAG_RENEWAL) return false;
-    const { turns, queue, parts } = this.#writes;
-    // A turn may cover an index entry but not its row.
-    if (!turns.isEmpty) this.#expected ??= this.#callGroup?.derive(queue.pending, parts.env.clock.nowMs());
-    this.#age = Math.min(this.#age, this.#turn?.age ?? turns.nextAge);
-    const blocker = turns.findBlocker(this.#expected ?? this.#operations, this.#age);
+    const { grants, queue, parts } = this.#writes;
+    // A grant may cover an index entry but not its row.
+    if (!grants.isEmpty) this.#expected ??= this.#callGroup?.derive(queue.pending, parts.env.clock.nowMs());
+    this.#age = Math.min(this.#age, this.#grant?.age ?? grants.nextAge);
+    const blocker = grants.findBlocker(this.#expected ?? this.#operations, this.#age);
     if (blocker?.member === this.#member && !blocker.isReported) {
       blocker.isReported = true;
       this.#member.channel.begin(KIND_BLOCKING).varint(blocker.id);
@@ -245,7 +245,7 @@ class Write implements Step, BatchGuard<WriteGroup> {
     return blocker !== undefined;
   }
 
-  /** Counts a wait for a turn when it begins, and adds its duration each time that the write runs again. */
+  /** Counts a wait for a grant when it begins, and adds its duration each time that the write runs again. */
   #countStall(): void {
     const { counters } = this.#writes.queue;
     const nowMs = this.#writes.parts.env.clock.monotonicMs();
@@ -265,7 +265,7 @@ class Write implements Step, BatchGuard<WriteGroup> {
     const respond = (): void => member.failWithConflict(openRequest, conflict, leaseMs > 0);
     const mayRetry = (this.#flags & FLAG_MAY_RETRY) !== 0;
     if (leaseMs === 0) this.#writes.afterEarlierWrites(member, openRequest, mayRetry, respond);
-    else this.#writes.requestTurn({ member, openRequest, sets, coversAll: false, leaseMs }, respond);
+    else this.#writes.requestGrant({ member, openRequest, sets, coversAll: false, leaseMs }, respond);
   }
 
   #submit(): void {
@@ -309,7 +309,7 @@ class Write implements Step, BatchGuard<WriteGroup> {
   /** The receipt stores the refusals of the call group, so that they survive a takeover. */
   #batchOf(callGroup: CallGroup, receipts: readonly BatchOperation[]): DerivedBatch<WriteGroup> {
     const batch = {
-      // The windows of the members bound the work of a turn, so the queue needs no pause.
+      // The windows of the members bound the work of a grant, so the queue needs no pause.
       rows: 0,
       waitingBytes: this.#openRequest.bytes,
       isDelete: false,

@@ -1,12 +1,12 @@
 /**
  * Runs a batch of commands as one managed transaction. This is the whole general path, in the gateway's thread and in a
- * worker thread. The retry loop (engine/concurrency/attempts.ts) and the wait for a turn
+ * worker thread. The retry loop (engine/concurrency/attempts.ts) and the wait for a grant
  * (client/txn/managed-attempt.ts) are those of the client's `transaction`.
  *
  * 1. The command closures run one after another at one snapshot (decision.ts).
  * 2. One write commits the changes of all commands, on the condition that the rows that they have read are unchanged.
  * 3. If the condition holds, the commands get their replies. Otherwise the batch reserves what it has touched, and runs
- *    again at its turn.
+ *    again with its grant.
  *
  * A two-phase commit whose prewrite is refused in one region must roll back its locks in the others. That is common
  * when several gateways write pipelines to the same keys. After several such conflicts in a row, most batches skip
@@ -53,10 +53,10 @@ const ROUNDS_MAX = 32;
  */
 const CONFLICTS_MS_MAX = 10_000;
 /**
- * The first waits for a reservation do not count toward CONFLICTS_MS_MAX. A batch that needs more turns than this makes
- * no progress.
+ * The first waits for a reservation do not count toward CONFLICTS_MS_MAX. A batch that needs more grants than this
+ * makes no progress.
  */
-const TURNS_MAX = 10;
+const GRANTS_MAX = 10;
 const PLAN = { retries: Infinity, commit: undefined };
 /** One attempt of a large command may outlast that time, so such a command gets this many attempts in any case. */
 const LARGE_ATTEMPTS_MIN = 5;
@@ -104,7 +104,7 @@ export class Batch {
     const source = {
       lines,
       begin: () => this.#begin(),
-      beforeRetry: (_retry: number, ticket: Ticket) => this.#waitForTurn(ticket),
+      beforeRetry: (_retry: number, ticket: Ticket) => this.#waitForGrant(ticket),
     };
     // No other job must share the delay of a slow one.
     if (this.#jobs[0]?.slowness !== undefined) this.#keepFirst(1);
@@ -159,8 +159,8 @@ export class Batch {
   }
 
   /**
-   * Decides whether another attempt follows a failed one. This precedes the wait for a turn, so a batch that has waited
-   * always runs again.
+   * Decides whether another attempt follows a failed one. This precedes the wait for a grant, so a batch that has
+   * waited always runs again.
    * @throws RUN_AGAIN, or the error of the remaining jobs
    */
   #endAttempt(error: unknown): never {
@@ -183,10 +183,10 @@ export class Batch {
     throw this.#lostAtMs > this.#endMs ? tooManyConflicts() : RUN_AGAIN;
   }
 
-  async #waitForTurn(ticket: Ticket): Promise<void> {
+  async #waitForGrant(ticket: Ticket): Promise<void> {
     if (!this.#contention.shouldReserve) return;
     if (!(await this.#contention.reservePatiently())) ticket.dissolveLines();
-    else if (this.#lostAttempts <= TURNS_MAX) this.#endMs += this.#host.clock.monotonicMs() - this.#lostAtMs;
+    else if (this.#lostAttempts <= GRANTS_MAX) this.#endMs += this.#host.clock.monotonicMs() - this.#lostAtMs;
   }
 
   #restartDeadline(): void {
@@ -274,7 +274,7 @@ export class Batch {
       if (unmet < 0) return this.#reply(waiting);
       const watcher = watcherOf(watching, unmet);
       if (watcher === undefined) throw RUN_AGAIN;
-      // A turn would not have prevented this failure, so it does not count as a loss.
+      // A grant would not have prevented this failure, so it does not count as a loss.
       this.#hasTriedFirst = false;
       watcher.resolve(CHANGED);
       this.#jobs = this.#jobs.filter((job) => job !== watcher);

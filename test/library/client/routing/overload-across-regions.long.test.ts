@@ -4,7 +4,7 @@
 
 import { expect, it, onTestFinished } from 'vitest';
 import { KIB, MIB } from '../../../../src/base/limits.js';
-import { TurnSlots } from '../../../../src/library/client/write/turn-slots.js';
+import { GrantSlots } from '../../../../src/library/client/write/grant-slots.js';
 import { wrapMethod } from '../../../support/patch.js';
 import { startCluster } from '../../../support/simulated-cluster.js';
 import { text } from '../../../support/utf8.js';
@@ -33,13 +33,13 @@ it('serves a short overload in time although the region splits under its backlog
   expect(requests).toBeLessThan(1.1 * load.endings.length);
 });
 
-it('refuses the excess of batches that wait for a turn slot, and no other write of their region', async () => {
+it('refuses the excess of batches that wait for a grant slot, and no other write of their region', async () => {
   const world = await startCluster({ cuts: ['m'], stores: [1] });
   const db = await world.connect({ timeoutMs: TIMEOUT_MS });
   await world.settled(db.getMany(['a', 'z']));
   // Each batch counts as 1 MiB, so twelve of them take all slots.
   onTestFinished(
-    wrapMethod(TurnSlots.prototype, 'take', function (original, regionId, _bytes, endMs) {
+    wrapMethod(GrantSlots.prototype, 'take', function (original, regionId, _bytes, endMs) {
       return original.call(this, regionId, MIB, endMs);
     }),
   );

@@ -1,8 +1,8 @@
 /**
- * The reservations that the owner has granted to a member's transactions (owner/turns.ts). A turn has the id of the
+ * The reservations that the owner has granted to a member's transactions (owner/grants.ts). A grant has the id of the
  * request that obtained it.
  *
- * A transaction's function may await a write of its own that the turn stalls. The turn then yields, by the rules of
+ * A transaction's function may await a write of its own that the grant stalls. The grant then yields, by the rules of
  * engine/concurrency/reservation.ts: the member releases it, and withholds the result of that write until the lease
  * would have ended.
  */
@@ -13,18 +13,18 @@ import { KIND_RELEASE } from '../protocol.js';
 import { Places } from './places.js';
 import type { Requests } from './requests.js';
 
-interface Turn {
+interface Grant {
   readonly id: number;
-  /** True once the owner has reported that this turn holds back the member's writes. */
+  /** True once the owner has reported that this grant holds back the member's writes. */
   isBlocking: boolean;
   hasYielded: boolean;
 }
 
-export class GrantedTurns {
+export class HeldGrants {
   readonly places: Places;
   readonly #env: Env;
   readonly #requests: Requests;
-  readonly #held = new Map<object, Turn>();
+  readonly #held = new Map<object, Grant>();
 
   constructor(env: Env, requests: Requests) {
     this.#env = env;
@@ -41,32 +41,32 @@ export class GrantedTurns {
     this.places.startLease(reservation);
   }
 
-  /** Forgets a turn that a commit ends, and frees its place. Returns its id, or 0 if the reservation has none. */
+  /** Forgets a grant that a commit ends, and frees its place. Returns its id, or 0 if the reservation has none. */
   take(reservation: Reservation | undefined): number {
     if (reservation === undefined) return 0;
     this.places.leave(reservation);
-    const turn = this.#held.get(reservation);
-    if (turn === undefined) return 0;
+    const grant = this.#held.get(reservation);
+    if (grant === undefined) return 0;
     this.#held.delete(reservation);
-    return turn.hasYielded ? 0 : turn.id;
+    return grant.hasYielded ? 0 : grant.id;
   }
 
   release(reservation: Reservation): void {
     this.#sendRelease(this.take(reservation));
   }
 
-  /** A later owner does not know the turn, and ignores the message. */
+  /** A later owner does not know the grant, and ignores the message. */
   #sendRelease(id: number): void {
     if (id !== 0) this.#requests.channel?.begin(KIND_RELEASE).varint(id);
   }
 
   onBlocking(id: number): void {
-    for (const turn of this.#held.values()) turn.isBlocking ||= turn.id === id;
+    for (const grant of this.#held.values()) grant.isBlocking ||= grant.id === id;
   }
 
   /**
    * Returns the promise for the caller of a write. It differs from `done` only in the function of a transaction with a
-   * turn.
+   * grant.
    */
   guard(done: Promise<void>): Promise<void> {
     if (this.#held.size === 0) return done;
@@ -76,21 +76,21 @@ export class GrantedTurns {
 
   async #yieldIfStalled(reservation: Reservation, done: Promise<void>): Promise<void> {
     const { clock } = this.#env;
-    const turn = this.#held.get(reservation) as Turn;
-    const isCurrent = (): boolean => this.#held.get(reservation) === turn;
+    const grant = this.#held.get(reservation) as Grant;
+    const isCurrent = (): boolean => this.#held.get(reservation) === grant;
     const sinceMs = clock.monotonicMs();
     const check = (): void => {
-      if (!isCurrent() || turn.hasYielded) return;
-      turn.hasYielded = turn.isBlocking && reservation.yieldsToOwnWrite(clock.monotonicMs() - sinceMs);
-      if (turn.hasYielded) {
-        this.#sendRelease(turn.id);
+      if (!isCurrent() || grant.hasYielded) return;
+      grant.hasYielded = grant.isBlocking && reservation.yieldsToOwnWrite(clock.monotonicMs() - sinceMs);
+      if (grant.hasYielded) {
+        this.#sendRelease(grant.id);
         this.places.leave(reservation);
       } else {
         timer = clock.setTimer(GRACE_MS, check);
       }
     };
     let timer = clock.setTimer(GRACE_MS, check);
-    const isWithheld = (): boolean => turn.hasYielded && isCurrent() && reservation.untilMs > clock.monotonicMs();
+    const isWithheld = (): boolean => grant.hasYielded && isCurrent() && reservation.untilMs > clock.monotonicMs();
     try {
       await done;
     } finally {

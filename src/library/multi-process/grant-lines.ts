@@ -1,5 +1,5 @@
 /**
- * Names the wait lines of a turn. A member and the owner use the same names, so that the member has one place in each
+ * Names the wait lines of a grant. A member and the owner use the same names, so that the member has one place in each
  * line of the owner.
  */
 
@@ -7,7 +7,7 @@ import type { EncodedRange } from '../../base/key-range.js';
 import { CONTENDED_KEYS_MAX } from '../../engine/concurrency/wait-lines.js';
 import { keyText } from '../../engine/concurrency/write-set.js';
 
-/** The line of the turns that cover all keys. No encoded key is empty. */
+/** The line of the grants that cover all keys. No encoded key is empty. */
 const LINE_OF_ALL = '';
 
 /** `written` has encoded keys as latin-1 strings, and `ranges` is sorted and disjoint. */

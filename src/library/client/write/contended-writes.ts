@@ -1,7 +1,7 @@
 /**
- * The one loop in which a write waits for its turn (docs/internals/waiting.md). Batches across regions, commits, range
+ * The one loop in which a write waits for its grant (docs/internals/waiting.md). Batches across regions, commits, range
  * deletes and ingests all need it. An attempt that meets a lock or a reservation has had no effect. The write then
- * waits for its turn in the leaders' queues, and tries again.
+ * waits for its grant in the leaders' queues, and tries again.
  */
 
 import { compareArrays } from '../../../base/bytes/bytes.js';
@@ -19,7 +19,7 @@ import { Contention, type ContentionHost, isGuard, WAIT_TIMEOUTS_MAX } from './c
 import { asRead } from './reserve-rows.js';
 import type { Write } from './split-write.js';
 
-export interface TurnPlan {
+export interface GrantPlan {
   readonly context: CallContext;
   readonly write: Write;
   /**
@@ -59,25 +59,25 @@ function expectedLoss({ unchanged = [], operations }: Write): ConflictError {
 }
 
 /** A skipped attempt has no error of its own, so a timeout reports this cause. */
-const NO_TURN = new Error('a leader has granted no turn');
+const NO_GRANT = new Error('a leader has given no grant');
 
-export interface TurnHost extends ContentionHost {
+export interface GrantHost extends ContentionHost {
   /**
    * False if a write that has lost on this key, with `leftMs` until its deadline, would have to wait too long for a
-   * turn slot.
+   * grant slot.
    */
   admits(key: Uint8Array, leftMs: number): boolean;
 }
 
-export class WriteTurns {
-  readonly #host: TurnHost;
+export class ContendedWrites {
+  readonly #host: GrantHost;
   /**
-   * The lines of this client's patient writes. They are not those of its transactions, because a commit may hold a turn
-   * there.
+   * The lines of this client's patient writes. They are not those of its transactions, because a commit may hold a
+   * grant there.
    */
   readonly #lines: WaitLines;
 
-  constructor(host: TurnHost) {
+  constructor(host: GrantHost) {
     this.#host = host;
     this.#lines = new WaitLines(host.clock);
   }
@@ -85,10 +85,10 @@ export class WriteTurns {
   /**
    * Runs `attempt` until it ends in another way than by a lock or a reservation. It skips the first attempt if the
    * caller expects a loss.
-   * @throws (rejects) ConflictError if the caller should read again; TimeoutError if the turn comes too late; BusyError
-   * if too many writes wait for a turn; the errors of `attempt`
+   * @throws (rejects) ConflictError if the caller should read again; TimeoutError if the grant comes too late;
+   * BusyError if too many writes wait for a grant; the errors of `attempt`
    */
-  async run<T>(plan: TurnPlan, attempt: Attempt<T>): Promise<T> {
+  async run<T>(plan: GrantPlan, attempt: Attempt<T>): Promise<T> {
     const startMs = this.#host.clock.monotonicMs();
     const isSkipped = plan.contention?.expectedLossMs !== undefined;
     try {
@@ -106,8 +106,8 @@ export class WriteTurns {
       try {
         this.#onLoss(plan, contention, key, startMs);
         if (isPatient(plan)) ticket.want(rowName(0, key));
-        await contend(plan.context, ticket.waitForTurn());
-        return await this.#repeat(plan, contention, isSkipped ? NO_TURN : error, attempt);
+        await contend(plan.context, ticket.waitForGrant());
+        return await this.#repeat(plan, contention, isSkipped ? NO_GRANT : error, attempt);
       } catch (failure) {
         if (failure instanceof TimeoutError) ticket.dissolveLines();
         throw failure;
@@ -119,7 +119,7 @@ export class WriteTurns {
   }
 
   /** Reserves and tries again, after an attempt has failed with `lost`. */
-  async #repeat<T>(plan: TurnPlan, contention: Contention, lost: unknown, attempt: Attempt<T>): Promise<T> {
+  async #repeat<T>(plan: GrantPlan, contention: Contention, lost: unknown, attempt: Attempt<T>): Promise<T> {
     const { calls, clock } = this.#host;
     const { context } = plan;
     const patientMs = clock.monotonicMs() + WAIT_TIMEOUTS_MAX * calls.timeoutMs;
@@ -143,18 +143,18 @@ export class WriteTurns {
   }
 
   /**
-   * @throws `error` unless the write should wait for its turn; ConflictError if the caller should read again instead
+   * @throws `error` unless the write should wait for its grant; ConflictError if the caller should read again instead
    */
-  #keyToWaitFor({ write, context, contention }: TurnPlan, error: unknown): Uint8Array {
+  #keyToWaitFor({ write, context, contention }: GrantPlan, error: unknown): Uint8Array {
     const key = contendedKey(error);
     if (key === undefined) throw error;
-    // The rival is about to change a row that the caller has read, so a turn for this write would be wasted.
+    // The rival is about to change a row that the caller has read, so a grant for this write would be wasted.
     const [read] = contention?.mayRerun === true ? readsOf(write, key) : [];
     if (read !== undefined && !context.isInDoubt) throw reservedConflict(key, read.since);
     return key;
   }
 
-  #onLoss({ write }: TurnPlan, contention: Contention, key: Uint8Array, startMs: number): void {
+  #onLoss({ write }: GrantPlan, contention: Contention, key: Uint8Array, startMs: number): void {
     const written = write.operations.filter((one) => compareArrays(one.key, key) === 0);
     const lostOn = [...written.map(asRead), ...readsOf(write, key).filter(isGuard)];
     contention.onConflict(write, lostOn, this.#host.clock.monotonicMs() - startMs);
@@ -172,16 +172,16 @@ async function contend<T>(context: CallContext, waiting: T | Promise<T>): Promis
 
 /**
  * True for the writes that are made for long lines: those of managed transactions and Redis commands, and atomic
- * operations. They first line up within their client, and get a new deadline at each turn. Any other write keeps its
+ * operations. They first line up within their client, and get a new deadline after each wait. Any other write keeps its
  * deadline.
  */
-const isPatient = ({ contention, write }: TurnPlan): boolean => contention !== undefined || hasAtomicOperation(write);
+const isPatient = ({ contention, write }: GrantPlan): boolean => contention !== undefined || hasAtomicOperation(write);
 
 /**
  * True for an application's plain write that keeps its deadline. Admission control decides only after such a write has
- * lost, because the writes that do not lose need no turn, and must not be refused for those that wait for a lock.
+ * lost, because the writes that do not lose need no grant, and must not be refused for those that wait for a lock.
  */
-function mayBeRefused(plan: TurnPlan): boolean {
+function mayBeRefused(plan: GrantPlan): boolean {
   const { isAdmitted, isInDoubt, priority } = plan.context;
   return isAdmitted && priority === 'ordinary' && !isInDoubt && !isPatient(plan);
 }

@@ -1,6 +1,6 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { leaseMsFor } from '../../../src/engine/concurrency/wait-lines.js';
-import { Turn } from '../../../src/library/multi-process/owner/turns.js';
+import { Grant } from '../../../src/library/multi-process/owner/grants.js';
 import { SILENCE_MS_MAX } from '../../../src/library/multi-process/protocol.js';
 import type { DefinedCollection } from '../../../src/library/types/database.js';
 import type { Db } from '../../../src/library/types/embedded.js';
@@ -125,7 +125,7 @@ describe.each(['plain', 'defined'])('transactions of a %s collection', (kind) =>
 });
 
 test('transactions need two retries if the owner grants turns before their rivals have ended', async () => {
-  vi.spyOn(Turn.prototype, 'dependsOn').mockReturnValue(false);
+  vi.spyOn(Grant.prototype, 'dependsOn').mockReturnValue(false);
   await shareQuota('plain', 12, 2);
 });
 

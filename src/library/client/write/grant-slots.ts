@@ -1,14 +1,14 @@
 /**
  * Limits the calls of one client that wait in the leaders' queues or hold a reservation. The requests of such a call
- * bypass flow control (`isKeepAlive`), because other calls may be waiting for its turn to end. The call therefore waits
- * here instead, before it holds anything.
+ * bypass flow control (`isKeepAlive`), because other calls may be waiting for its grant to end. The call therefore
+ * waits here instead, before it holds anything.
  *
  * The calls that wait for a stalled region or a lasting lock would take all slots, and starve the calls of other
  * regions. Each region therefore has its own line. A free slot goes to the region that has the fewest, and a region
  * gets its first slot even beyond the limits.
  *
- * The waiters of a line form a backlog (routing/backlog.ts), by which write-turn.ts refuses the plain writes that would
- * wait too long.
+ * The waiters of a line form a backlog (routing/backlog.ts), by which contended-writes.ts refuses the plain writes that
+ * would wait too long.
  */
 
 import { assert, checksInvariants } from '../../../base/assert.js';
@@ -46,7 +46,7 @@ interface Line {
   readonly backlog: Backlog;
 }
 
-export class TurnSlots {
+export class GrantSlots {
   readonly #clock: Clock;
   readonly #checksInvariants: boolean;
   readonly #timeoutMs: number;
@@ -138,11 +138,11 @@ export class TurnSlots {
   #checkCounts(): void {
     let [count, bytes] = [0, 0];
     for (const { slots, waiting, backlog } of this.#lines.values()) {
-      assert(backlog.calls === waiting.size, 'turn slots: admission control sees each waiter');
+      assert(backlog.calls === waiting.size, 'grant slots: admission control sees each waiter');
       count += slots.size;
       for (const slot of slots) bytes += slot.bytes;
     }
-    assert(count === this.#count && bytes === this.#bytes, 'turn slots: each slot has a holder');
+    assert(count === this.#count && bytes === this.#bytes, 'grant slots: each slot has a holder');
   }
 
   /** Unlike a timer, the sleep keeps the process alive for the waiting calls. */

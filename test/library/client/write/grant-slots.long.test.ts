@@ -8,7 +8,7 @@ import { KIB, MIB } from '../../../../src/base/limits.js';
 import { LEASE_MS_MAX } from '../../../../src/cluster/rpc/messages/txn.js';
 import { CLIENT_COST_MAX } from '../../../../src/cluster/rpc/request-cost.js';
 import { RUNNING_MAX } from '../../../../src/library/client/routing/call-queue.js';
-import { TurnSlots } from '../../../../src/library/client/write/turn-slots.js';
+import { GrantSlots } from '../../../../src/library/client/write/grant-slots.js';
 import { FOUR_REGIONS, SimulatedCluster, startCluster } from '../../../support/simulated-cluster.js';
 import { text } from '../../../support/utf8.js';
 import { intercept, refusal } from '../support/intercept.js';
@@ -81,7 +81,7 @@ it('gives a turn to a batch while the calls that wait for another region take al
 async function fullSlots() {
   const world = new SimulatedCluster({ cuts: FOUR_REGIONS });
   const { clock } = world.clientEnv();
-  const slots = new TurnSlots({ clock }, 10_000);
+  const slots = new GrantSlots({ clock }, 10_000);
   const taking = Array.from({ length: 4 }, () => slots.take(1, 100 * MIB, Infinity));
   return { world, clock, slots, taken: await world.settled(Promise.all(taking), 1) };
 }
