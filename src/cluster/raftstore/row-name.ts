@@ -11,7 +11,7 @@ import { transactionName } from '../rpc/messages/txn.js';
 export const UNNAMED = '';
 
 /** Returns the `transactionName` of the transaction that holds a lock. */
-export function ownerName({
+export function transactionOfLock({
   startTs,
   primaryFamily: family,
   primaryKey: key,

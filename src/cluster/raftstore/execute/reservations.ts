@@ -81,7 +81,7 @@ export const holderOfLocks = (startTs: number): number => -startTs;
 export class Reservations<Request> {
   readonly #byHolder = new Map<number, Reservation>();
   readonly #byRow = new Map<string, Reservation>();
-  #spans: { readonly span: Span; readonly owner: Reservation }[] = [];
+  #spans: { readonly span: Span; readonly reservation: Reservation }[] = [];
   /** Oldest first. */
   #queue: Waiter<Request>[] = [];
   /** The claims by holder id. Several of them may have the same rows. */
@@ -175,11 +175,11 @@ export class Reservations<Request> {
       (other.isAnswered || !isWrite) &&
       (ownSpan === undefined || other.holder < 0 || !isOnly(other.rows, ownSpan));
     for (const name of rows.names) {
-      const owner = this.#byRow.get(name);
-      if (owner !== undefined && blocks(owner)) return owner;
+      const reservation = this.#byRow.get(name);
+      if (reservation !== undefined && blocks(reservation)) return reservation;
     }
-    const byRange = this.#spans.find(({ span, owner }) => blocks(owner) && meetsSpan(rows, span));
-    if (byRange !== undefined || rows.spans.length === 0) return byRange?.owner;
+    const byRange = this.#spans.find(({ span, reservation }) => blocks(reservation) && meetsSpan(rows, span));
+    if (byRange !== undefined || rows.spans.length === 0) return byRange?.reservation;
     return [...this.#byHolder.values()].find((other) => blocks(other) && meets(rows, other.rows));
   }
 
@@ -232,25 +232,25 @@ export class Reservations<Request> {
   }
 
   #grant({ holder, rows, leaseMs = 0 }: Pick<Waiter<Request>, 'holder' | 'rows' | 'leaseMs'>, nowMs: number): void {
-    const owner = this.#byHolder.get(holder) ?? {
+    const reservation = this.#byHolder.get(holder) ?? {
       holder,
       rows: rowSetOf([]),
       untilMs: 0,
       isAnswered: false,
     };
-    owner.untilMs = nowMs + Math.min(leaseMs, LEASE_MS_MAX);
-    this.#byHolder.set(holder, owner);
+    reservation.untilMs = nowMs + Math.min(leaseMs, LEASE_MS_MAX);
+    this.#byHolder.set(holder, reservation);
     for (const name of rows.names) {
       if (this.#byRow.size >= ROWS_MAX) break;
       if (this.#byRow.has(name)) continue;
-      owner.rows.names.add(name);
-      this.#byRow.set(name, owner);
+      reservation.rows.names.add(name);
+      this.#byRow.set(name, reservation);
     }
     for (const span of rows.spans) {
       if (this.#spans.length >= RANGES_MAX) break;
-      if (owner.rows.spans.some((held) => isSameSpan(held, span))) continue;
-      owner.rows.spans.push(span);
-      this.#spans.push({ span, owner });
+      if (reservation.rows.spans.some((held) => isSameSpan(held, span))) continue;
+      reservation.rows.spans.push(span);
+      this.#spans.push({ span, reservation });
     }
   }
 
@@ -279,7 +279,7 @@ export class Reservations<Request> {
   #end(ended: Reservation): void {
     this.#byHolder.delete(ended.holder);
     for (const name of ended.rows.names) this.#byRow.delete(name);
-    if (ended.rows.spans.length > 0) this.#spans = this.#spans.filter(({ owner }) => owner !== ended);
+    if (ended.rows.spans.length > 0) this.#spans = this.#spans.filter(({ reservation }) => reservation !== ended);
   }
 
   /**
@@ -323,12 +323,12 @@ export class Reservations<Request> {
     const isInOrder = this.#queue.every(({ sinceMs }, i) => sinceMs >= (this.#queue[i - 1]?.sinceMs ?? sinceMs));
     assert(isInOrder, 'reservations: the oldest waiter is first');
     let [rows, spans, claimed] = [0, 0, 0];
-    for (const owner of this.#byHolder.values()) {
-      for (const name of owner.rows.names) {
-        assert(this.#byRow.get(name) === owner, 'reservations: a row has one holder');
+    for (const reservation of this.#byHolder.values()) {
+      for (const name of reservation.rows.names) {
+        assert(this.#byRow.get(name) === reservation, 'reservations: a row has one holder');
       }
-      rows += owner.rows.names.size;
-      spans += owner.rows.spans.length;
+      rows += reservation.rows.names.size;
+      spans += reservation.rows.spans.length;
     }
     const isOwned = rows === this.#byRow.size && spans === this.#spans.length;
     assert(isOwned, 'reservations: a row or range is free when its reservation has ended');

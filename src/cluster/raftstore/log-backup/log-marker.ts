@@ -1,16 +1,16 @@
 /**
  * The row with which a backup follower proves that a cluster has not been rolled back (history-marker.ts).
  *
- *   id     16 random hexadecimal digits, "/" and the owner
- *   key    "backup/log/", the first 4 of those digits, "/" and the owner, in the notes family
+ *   id     16 random hexadecimal digits, "/" and the author
+ *   key    "backup/log/", the first 4 of those digits, "/" and the author, in the notes family
  *   value  the 16 digits, a space, and a decimal counter
  *
  * A full backup writes its nonce (backup/log/bases.ts) in the same form, so that the stores accept it from every user
  * who may take a backup. All backups share the row NONCE_KEY, because the follower reads every version of it. The value
  * of that row may go on with a space and the marks of the stores from which the backup has read (store-witness.ts).
  *
- * A user who may only read all keys may write the rows that have that user as their owner, so their number and size are
- * bounded.
+ * A user who may only read all keys may write the rows that have that user as their author, so their number and size
+ * are bounded.
  */
 
 import { compareArrays } from '../../../base/bytes/bytes.js';
@@ -18,7 +18,7 @@ import { FAMILY_REPLICATED_SYSTEM } from '../../../engine/key.js';
 import type { PutOperation, RowOperation } from '../../rpc/messages/kv.js';
 
 /**
- * The owner for a follower that does not know its user's name, because only its certificate has it. No user can have
+ * The author for a follower that does not know its user's name, because only its certificate has it. No user can have
  * this name.
  */
 export const ANY_READER = '*';
@@ -49,7 +49,7 @@ export const NONCE_KEY: Uint8Array = Buffer.from(`backup/log/0000/${ANY_READER}`
  * Makes a marker's id from 16 random hexadecimal digits. Its key is never NONCE_KEY, which every full backup
  * overwrites.
  */
-export const markerId = (digits: string, owner: string): string => `${digits.replace(/^0000/, '0001')}/${owner}`;
+export const markerId = (digits: string, author: string): string => `${digits.replace(/^0000/, '0001')}/${author}`;
 
 export const markerPut = (id: string, counter: number): PutOperation =>
   putOf(markerKey(id), `${id.slice(0, DIGITS)} ${counter}`);
@@ -79,6 +79,6 @@ export function isMarkerPutOf(operation: RowOperation, user: string | undefined)
   if (operation.update !== undefined) return false;
   if (compareArrays(operation.key, NONCE_KEY) === 0 && nonceOf(operation.value) !== undefined) return true;
   if (!VALUE.test(textOf(operation.value))) return false;
-  const [, owner] = KEY.exec(textOf(operation.key)) ?? [];
-  return owner !== undefined && (owner === user || owner === ANY_READER);
+  const [, author] = KEY.exec(textOf(operation.key)) ?? [];
+  return author !== undefined && (author === user || author === ANY_READER);
 }

@@ -267,8 +267,8 @@ export class Recovery {
     const { storeId } = regions.store;
     const others = wanted.source === 0 ? this.#livePeers() : running;
     const isTaken = running.some((peer) => peer.regionId === regionId);
-    const owners = [...others.map(({ region }) => region), ...regions.leaving];
-    if (isTaken || owners.some((region) => overlaps(region, wanted))) {
+    const occupied = [...others.map(({ region }) => region), ...regions.leaving];
+    if (isTaken || occupied.some((region) => overlaps(region, wanted))) {
       throw busy(`another replica is in the way of region ${regionId}`);
     }
     const isSettled = regions.peers.has(regionId) || regions.pending.get(regionId)?.isWriting === false;

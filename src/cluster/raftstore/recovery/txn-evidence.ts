@@ -16,7 +16,7 @@ import type { ClusterDb } from '../../../engine/region/cluster-db.js';
 import { decodeCommitRecord, decodeLock } from '../../../engine/store-rows/transaction-rows.js';
 import type { TxnEvidence } from '../../rpc/messages/recover.js';
 import { type TransactionId, transactionName } from '../../rpc/messages/txn.js';
-import { ownerName } from '../row-name.js';
+import { transactionOfLock } from '../row-name.js';
 
 export interface EvidenceHost {
   readonly db: ClusterDb;
@@ -42,8 +42,8 @@ export async function findEvidence(
   for (const family of transactions.length === 0 ? [] : ROW_FAMILIES) {
     for (const span of spans) {
       for await (const lock of changesOf(host, locksOf(family), span, oldest - 1)) {
-        const owner = ownerOf(lock);
-        if (commits.get(owner) === 0) commits.set(owner, await commitTsOf(host, family, lock));
+        const name = transactionOf(lock);
+        if (commits.get(name) === 0) commits.set(name, await commitTsOf(host, family, lock));
       }
     }
   }
@@ -55,7 +55,8 @@ export async function findEvidence(
 }
 
 /** The `transactionName` of a lock, or '' for the removal of one. */
-const ownerOf = ({ value }: Change): string => (value === undefined ? '' : ownerName(decodeLock(value, 'a lock')));
+const transactionOf = ({ value }: Change): string =>
+  value === undefined ? '' : transactionOfLock(decodeLock(value, 'a lock'));
 
 /** Returns the version at which this lock became a row, or 0 if it was rolled back or is still held. */
 async function commitTsOf(host: EvidenceHost, family: number, lock: Change): Promise<number> {
@@ -63,7 +64,7 @@ async function commitTsOf(host: EvidenceHost, family: number, lock: Change): Pro
   end.set(lock.key);
   const span = { start: lock.key, end };
   for await (const later of changesOf(host, locksOf(family), span, lock.version)) {
-    if (ownerOf(later) === ownerOf(lock)) continue;
+    if (transactionOf(later) === transactionOf(lock)) continue;
     const { value: row } = await changesOf(host, family, span, lock.version).next();
     return row !== undefined && row.version < later.version ? row.version : 0;
   }

@@ -218,8 +218,8 @@ export class SnapshotInstaller {
       });
     }
     if (this.#isRangeFree(snapshot)) return;
-    const owner = this.#host.regions.findOverlap(snapshot)?.regionId;
-    const why = owner === undefined ? 'are being deleted' : `still belong to region ${owner}`;
+    const rivalId = this.#host.regions.findOverlap(snapshot)?.regionId;
+    const why = rivalId === undefined ? 'are being deleted' : `still belong to region ${rivalId}`;
     const message = `Cannot install the snapshot: its keys ${why}`;
     throw new NokvError('NOKV_BUSY', message, { retryable: true });
   }

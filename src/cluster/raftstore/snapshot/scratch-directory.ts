@@ -17,7 +17,7 @@ export class ScratchDirectory {
     this.path = path;
   }
 
-  /** While this is true, the owner must create no file, because a pending deletion may have the same name. */
+  /** While this is true, the caller must create no file, because a pending deletion may have the same name. */
   get isClearing(): boolean {
     return this.#removals.size > 0;
   }

@@ -95,8 +95,8 @@ export function putLock(context: TxnContext, { family, key }: RowKey, lock: Lock
   const { locks, draft } = context;
   const { startTs } = lock;
   if (checksInvariants(context)) {
-    const owner = locks.on({ family, key }, draft.changes)?.start ?? startTs;
-    assert(owner === startTs, 'prewrite: a lock never replaces the lock of another transaction');
+    const lockTs = locks.on({ family, key }, draft.changes)?.start ?? startTs;
+    assert(lockTs === startTs, 'prewrite: a lock never replaces the lock of another transaction');
   }
   const { version } = draft;
   const value = encodeLock(lock);

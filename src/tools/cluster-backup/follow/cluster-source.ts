@@ -54,8 +54,8 @@ import { TsResolver } from './ts-resolver.js';
 
 export interface ClusterSourceParts extends ReachedCluster {
   readonly env: Env;
-  /** The owner of the markers that this source writes (log-marker.ts). */
-  readonly owner: string;
+  /** The author of the markers that this source writes (log-marker.ts). */
+  readonly author: string;
   /** It must be bound to the same cluster as `calls`. */
   readonly session: AdminSession;
   /** Throws if the target must not get the rows. A cluster may become encrypted while the follower runs. */
@@ -186,8 +186,8 @@ export class ClusterSource implements ChangeSource {
 
   /** Without `ownId` the marker gets a new row. Without `proof` it starts a chain. */
   #newMarker(ownId: string | undefined, proof: MarkerState | undefined): HistoryMarker {
-    const { env, owner } = this.#parts;
-    const id = ownId ?? markerId(newIdentity(env.random), owner);
+    const { env, author } = this.#parts;
+    const id = ownId ?? markerId(newIdentity(env.random), author);
     return new HistoryMarker(this.#parts, id, proof ?? { id, counter: 0 });
   }
 

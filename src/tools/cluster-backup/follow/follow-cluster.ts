@@ -50,7 +50,7 @@ export async function followCluster(
   const checkTarget = (): void => refusePlainTarget(env, records.record, store);
   let follower: LogFollower | undefined;
   const source = new ClusterSource({
-    ...{ env, ...cluster, session, checkTarget, maxLagMs, sortBytes, owner: ownerOf(credentials) },
+    ...{ env, ...cluster, session, checkTarget, maxLagMs, sortBytes, author: authorOf(credentials) },
     lastBackupMs: records.record.lastBackup.value,
     restorableMs: () => follower?.stats().checkpointMs,
     identity: { kind: 'cluster', id, name: addresses.join(',') },
@@ -75,15 +75,16 @@ export async function followCluster(
   }
 }
 
-/** The holder of the secret may write all keys, so its markers need no owner. */
-function ownerOf({ user, secret, secretFile }: Credentials): string {
+/** The holder of the secret may write all keys, so its markers need no author. */
+function authorOf({ user, secret, secretFile }: Credentials): string {
   return user ?? ((secret ?? secretFile) === undefined ? ANY_READER : '');
 }
 
 function checkRecord(record: ClusterRecord): void {
   const refusal = (why: string, hint: string): NokvError =>
     new NokvError('NOKV_REFUSED', `Cannot follow the cluster: ${why}`, { hint });
-  if (record.identity === 0 || isBlank(record))
+  if (record.identity === 0 || isBlank(record)) {
     throw refusal('it has no identity yet', 'Start all its nodes, and try again');
+  }
   if (record.restore.value !== 0) throw restoreRunning();
 }
