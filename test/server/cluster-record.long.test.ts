@@ -134,8 +134,8 @@ describe.each([
     for (const seed of range(3)) {
       const cut = Buffer.from('m');
       const cluster = new Cluster(new SimulatedWorld(seed), 1, 4, seed === 1 ? 3 : 1, [
-        { regionId: 5, start: undefined, end: cut, members: [2, 3, 4] },
-        { regionId: 1, start: cut, end: undefined, members: [1] },
+        { regionId: 5, start: undefined, end: cut, storeIds: [2, 3, 4] },
+        { regionId: 1, start: cut, end: undefined, storeIds: [1] },
       ]);
       const record = await (await cluster.start(seed)).agreed();
       expect(record).toMatchObject(settings);

@@ -98,8 +98,8 @@ export class SimulatedWorld {
   }
 }
 
-/** Returns regions that are split at `cuts`, in ascending order. `members` lists store ids. */
-export function regionsCutAt(cuts: readonly (string | Uint8Array)[], members: readonly number[]): InitialRegion[] {
+/** Returns regions that are split at `cuts`, in ascending order. `storeIds` lists store ids. */
+export function regionsCutAt(cuts: readonly (string | Uint8Array)[], storeIds: readonly number[]): InitialRegion[] {
   const bounds = [undefined, ...cuts.map((cut) => Buffer.from(cut)), undefined];
-  return bounds.slice(1).map((end, i) => ({ regionId: i + 1, start: bounds[i], end, members }));
+  return bounds.slice(1).map((end, i) => ({ regionId: i + 1, start: bounds[i], end, storeIds }));
 }

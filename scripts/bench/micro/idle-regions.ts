@@ -16,7 +16,7 @@ const base = mkdtempSync(join(tmpdir(), 'nokv-idle-'));
 const bound = (i: number): Uint8Array | undefined =>
   i === 0 || i === count ? undefined : Buffer.from(String(i).padStart(9, '0'));
 const regions = Array.from({ length: count }, (_, i) => {
-  return { regionId: i + 1, start: bound(i), end: bound(i + 1), members: [1, 2, 3] };
+  return { regionId: i + 1, start: bound(i), end: bound(i + 1), storeIds: [1, 2, 3] };
 });
 const stores = [1, 2, 3].map((storeId) => ({ storeId, address: `127.0.0.1:${25_770 + storeId}` }));
 const pause = (ms: number): Promise<void> => new Promise((done) => setTimeout(done, ms));

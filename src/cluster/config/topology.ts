@@ -141,7 +141,7 @@ export function regionsOf({ regions = [], stores }: Topology): readonly InitialR
     regionId: id,
     start: boundOf(start),
     end: boundOf(end),
-    members: peers.map(({ store_id: storeId }) => storeId),
+    storeIds: peers.map(({ store_id: storeId }) => storeId),
   }));
   return found.sort(byStart);
 }

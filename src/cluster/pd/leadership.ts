@@ -276,10 +276,10 @@ function healthMetrics(stores: readonly ReportedStore[], routes: readonly KnownR
   const states = { up: 0, silent: 0, dead: 0, draining: 0, drained: 0 };
   for (const { state } of stores) states[state]++;
   let [led, short] = [0, 0];
-  for (const { status, heardMs, isMissingMember } of routes) {
+  for (const { status, heardMs, isMissingPeer } of routes) {
     if (status === undefined || nowMs - heardMs > SILENT_MS) continue;
     led++;
-    if (isMissingMember) short++;
+    if (isMissingPeer) short++;
   }
   return {
     stores_by_state: states,

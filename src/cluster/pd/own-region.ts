@@ -102,7 +102,7 @@ export class OwnRegion {
     const { addressBook, admin, options } = this.#opened.store;
     const peer = this.#peer;
     if (peer === undefined) return [];
-    const voting = peer.region.members.voters
+    const voting = peer.region.confState.voters
       .filter((peerId) => !admin.isSilent(peer, peerId))
       .map((peerId) => peer.storeOf(peerId));
     return Array.from(new Set(peer.region.stores.values()), (storeId) => ({
@@ -199,7 +199,7 @@ export class OwnRegion {
 
 const isWaiting = (): boolean => false;
 
-/** Returns PD's region as a new control plane begins with it. `members` are store ids. */
-export function pdRegion(members: readonly number[]): InitialRegion {
-  return { regionId: PD_REGION, start: undefined, end: undefined, members };
+/** Returns PD's region as a new control plane begins with it. */
+export function pdRegion(storeIds: readonly number[]): InitialRegion {
+  return { regionId: PD_REGION, start: undefined, end: undefined, storeIds };
 }

@@ -35,7 +35,7 @@ export interface KnownRoute {
   /** The average load in rows per second. */
   readonly load: number;
   /** True if the leader cannot reach one of its followers. */
-  readonly isMissingMember: boolean;
+  readonly isMissingPeer: boolean;
 }
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
@@ -53,7 +53,7 @@ const unreported = (route: Route): KnownRoute => ({
   membersSinceMs: 0,
   rangeSinceMs: 0,
   load: 0,
-  isMissingMember: false,
+  isMissingPeer: false,
 });
 
 export class Routes {
@@ -149,13 +149,13 @@ export class Routes {
 
 /** The epoch version stands for the range, because it changes whenever the range does. */
 function isSameRoute(a: Route, b: Route): boolean {
-  const isSameMember = ({ peerId, storeId, role }: Member, i: number): boolean => {
+  const isSamePeer = ({ peerId, storeId, role }: Member, i: number): boolean => {
     const other = b.members[i] as Member;
     return peerId === other.peerId && storeId === other.storeId && role === other.role;
   };
   if (a.rangeVersion !== b.rangeVersion || a.memberVersion !== b.memberVersion) return false;
   if (a.term !== b.term || a.leaderStore !== b.leaderStore) return false;
-  return a.members.length === b.members.length && a.members.every(isSameMember);
+  return a.members.length === b.members.length && a.members.every(isSamePeer);
 }
 
 /** Returns the entry for a route that is new or has changed. It takes over the history of the previous entry. */
@@ -178,7 +178,7 @@ function nextOf(known: KnownRoute | undefined, report: RegionStatus, heardMs: nu
     membersSinceMs: before?.route.memberVersion === report.memberVersion ? before.membersSinceMs : heardMs,
     rangeSinceMs: before?.route.rangeVersion === report.rangeVersion ? before.rangeSinceMs : heardMs,
     load: before?.load ?? 0,
-    isMissingMember: false,
+    isMissingPeer: false,
   };
   recordReport(next, report, heardMs);
   return next;
@@ -189,7 +189,7 @@ function recordReport(known: Mutable<KnownRoute>, report: RegionStatus, heardMs:
   const share = Math.min(1, Math.max(0, heardMs - known.heardMs) / AVERAGE_MS);
   known.load += share * (report.traffic.reads + report.traffic.writes - known.load);
   known.heardMs = heardMs;
-  known.isMissingMember = report.progress.some(({ isActive }) => !isActive);
+  known.isMissingPeer = report.progress.some(({ isActive }) => !isActive);
 }
 
 /** Copies a report of the same route into `own`, without keeping any object of the report. */

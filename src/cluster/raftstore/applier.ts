@@ -370,7 +370,7 @@ export class Applier {
     if (isEpochChanged) hitFailpoints(this.#host.failpoints, 'after', works);
     for (const { peer, message, region, entries, decoded, sources, isWhole } of works) {
       if (region.confVersion !== peer.region.confVersion) {
-        logMembers(this.#host.log, peer.region, region);
+        logPeers(this.#host.log, peer.region, region);
       }
       peer.onApplied(entries, region, decoded, sources, regions.get(peer) === region);
       for (const source of sources.values()) this.#host.onMerged(source);
@@ -426,9 +426,9 @@ function hitFailpoints(
 }
 
 /** Logs a configuration change. The voters and learners are listed by store id. */
-function logMembers(log: Log, previous: RegionMeta, region: RegionMeta): void {
-  const storesOf = ({ stores, members }: RegionMeta, role: 'voters' | 'learners'): string =>
-    members[role].map((id) => stores.get(id)).join(', ');
+function logPeers(log: Log, previous: RegionMeta, region: RegionMeta): void {
+  const storesOf = ({ stores, confState }: RegionMeta, role: 'voters' | 'learners'): string =>
+    confState[role].map((id) => stores.get(id)).join(', ');
   log.write('info', 'region membership changed', {
     region: region.regionId,
     voters: storesOf(region, 'voters'),

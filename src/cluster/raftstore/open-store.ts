@@ -125,8 +125,9 @@ export async function openStore(
     // A seeded workdir may be rolled back. It keeps that right if loading the replicas fails, and must lose it before
     // they run.
     const mode = readMode(env.fs, workdir);
-    if (mode.mode === SEEDED)
+    if (mode.mode === SEEDED) {
       await runOffThread(writeModeSteps(given.fs, workdir, { ...mode, mode: CLUSTER, ...CHECKED }));
+    }
     store.start();
     return { store, regions, cluster, db, log, close: closerOf(store, log, db) };
   } catch (error) {
@@ -201,7 +202,7 @@ async function storeRow(env: Env, db: ClusterDb, workdir: string, options: OpenS
     }
     const first = firstRegionsOf(options);
     const row = { clusterId, storeId, regions: regionsOfStore(first, storeId) };
-    const isMember = first.some(({ members }) => members.includes(storeId));
+    const isMember = first.some(({ storeIds }) => storeIds.includes(storeId));
     await db.db.commit(initialRows(row, env.random, isJoining || !isMember), 'disk');
     return row;
   }

@@ -306,7 +306,7 @@ export class Peer {
    */
   canHibernateWithout(excused: readonly number[]): boolean {
     const [region, log] = [this.#region, this.log];
-    const { learners, votersOutgoing } = region.members;
+    const { learners, votersOutgoing } = region.confState;
     if (learners.length + votersOutgoing.length + region.leaving.size > 0 || this.requests.isChangingRange) {
       return false;
     }
@@ -352,7 +352,7 @@ export class Peer {
     this.requests.expire(Number.POSITIVE_INFINITY);
     const { progress, leadTransferee } = this.node.status();
     if (leadTransferee !== 0) return;
-    const { voters } = this.#region.members;
+    const { voters } = this.#region.confState;
     // Prefer an active follower, and among those the one with the longest log.
     const [next] = progress.all
       .filter(({ id }) => id !== this.#region.peerId && voters.includes(id))

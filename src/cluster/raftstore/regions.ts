@@ -204,7 +204,7 @@ export class Regions {
     const { term, vote, commit } = log.hardState;
     const committed = Math.min(Math.max(commit, region.applied, log.offset), log.lastIndex());
     log.hardState = new HardState(term, vote, committed);
-    log.members = region.members;
+    log.confState = region.confState;
     const peer = new Peer(this.#host, log, region, parent);
     log.snapshotSource = (to) => this.#host.createSnapshot(peer, to);
     this.#peers.set(region.regionId, peer);

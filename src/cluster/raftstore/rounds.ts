@@ -29,7 +29,7 @@ export class Rounds {
   readonly #host: RoundsHost;
   readonly #wake: () => void;
   /** The leaders of the current round, each with a test that holds once its writes are committed or lost. */
-  #members: { readonly peer: Peer; readonly isOver: () => boolean }[] = [];
+  #participants: { readonly peer: Peer; readonly isOver: () => boolean }[] = [];
   /** The monotonic time at which the current round stops holding back writes. */
   #endMs = 0;
   /** True during an iteration that may start a round. */
@@ -50,22 +50,22 @@ export class Rounds {
   }
 
   get isInFlight(): boolean {
-    return this.#members.length > 0;
+    return this.#participants.length > 0;
   }
 
   get #isOver(): boolean {
-    return this.#members.some(({ isOver }) => isOver());
+    return this.#participants.some(({ isOver }) => isOver());
   }
 
   /** Ends the current round if it is over, and then adds the leaders that have waited for it to `due`. */
   beginIteration(due: Set<Peer>): void {
     this.#isOpen = !this.isInFlight || this.#isOver;
     if (!this.#isOpen && this.#host.env.clock.monotonicMs() >= this.#endMs) {
-      for (const { peer } of this.#members) this.#stalled.set(peer, peer.node.committed);
+      for (const { peer } of this.#participants) this.#stalled.set(peer, peer.node.committed);
       this.#isOpen = true;
     }
     if (!this.#isOpen || !this.isInFlight) return;
-    this.#members = [];
+    this.#participants = [];
     for (const peer of this.#waiting) due.add(peer);
     this.#waiting.clear();
   }
@@ -101,7 +101,7 @@ export class Rounds {
     const isOver = peer.requests.commitBarrier();
     if (isOver() || this.#stalled.get(peer) === peer.node.committed) return;
     if (!this.isInFlight) this.#endMs = this.#host.env.clock.monotonicMs() + ROUND_MS_MAX;
-    this.#members.push({ peer, isOver });
+    this.#participants.push({ peer, isOver });
   }
 
   #wait(peer: Peer): void {

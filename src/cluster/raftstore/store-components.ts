@@ -251,7 +251,7 @@ export class StoreComponents {
   #loadReplicas(): void {
     for (const regionId of this.regions.store.regions) {
       const region = storedRegionOf(this.db, regionId);
-      this.bootstrap.checkMembers(region);
+      this.bootstrap.checkStores(region);
       if (region.state === 'live') this.regions.startPeer(region);
       else if (region.state === 'gone') this.destroyer.resume(region);
       else this.bootstrap.addPending(region);

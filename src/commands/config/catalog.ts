@@ -61,7 +61,7 @@ export default class ConfigCatalog extends InspectingCommand<typeof ConfigCatalo
     });
     await bootstrapStore(storeId, place);
     await this.text(`${place.workdir} belongs to store ${storeId}`);
-    const members = [...new Set(place.regions.flatMap((region) => region.members))];
+    const members = [...new Set(place.regions.flatMap((region) => region.storeIds))];
     return { store_id: storeId, workdir: place.workdir, members };
   }
 }

@@ -53,7 +53,7 @@ export default class ConfigExplain extends InspectingCommand<typeof ConfigExplai
     const listen = isDocker ? ['docker_listen_addr', 'listen_addr'] : ['listen_addr'];
     const workdir = ['work_dir', 'store_work_dir_template'];
     const dockerWorkdir = ['docker_work_dir', 'store_docker_work_dir_template'];
-    const regions = regionsOf(topology).filter(({ members }) => members.includes(id)).length;
+    const regions = regionsOf(topology).filter(({ storeIds }) => storeIds.includes(id)).length;
     const pd = resolvePd(topology, this.flags.scope)
       .map(({ address: at }) => at)
       .join(', ');

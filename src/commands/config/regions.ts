@@ -17,11 +17,11 @@ export default class ConfigRegions extends InspectingCommand<typeof ConfigRegion
     const topology = readTopology(this.flags.config);
     await this.table(
       ['ID', 'START', 'END', 'STORES'],
-      regionsOf(topology).map(({ regionId, start, end, members }) => [
+      regionsOf(topology).map(({ regionId, start, end, storeIds }) => [
         regionId,
         regionBound(start),
         regionBound(end),
-        members.join(', '),
+        storeIds.join(', '),
       ]),
     );
     const { regions = [], stores } = topology;

@@ -1,5 +1,5 @@
 /**
- * Configuration changes as they are proposed. Version 1 changes one member; version 2 changes several
+ * Configuration changes as they are proposed. Version 1 changes one peer; version 2 changes several
  * through a joint configuration, and an empty one leaves a joint configuration. How they become bytes
  * of an entry: conf-change-codec.ts. What they do to a configuration: conf-changer.ts.
  */
@@ -21,7 +21,7 @@ const TYPE_NAMES = [
   'ConfChangeAddLearnerNode',
 ] as const;
 
-/** Simple when one member changes, else joint and left by the leader. */
+/** Simple when one peer changes, else joint and left by the leader. */
 export const TRANSITION_AUTO = 0;
 /** Joint, and left by the leader as soon as it can. */
 export const TRANSITION_JOINT_IMPLICIT = 1;

@@ -58,7 +58,7 @@ export class ConfChanger {
     const next = this.#copy();
     const voters = next.config.voters;
     if (voters.isJoint) return 'config is already joint';
-    // An empty configuration may get members one by one, but has no majority to agree with.
+    // An empty configuration may get peers one by one, but has no majority to agree with.
     if (voters.incoming.size === 0) return "can't make a zero-voter config joint";
     voters.outgoing = voters.incoming.clone();
     const refusal = this.#apply(next, changes);
@@ -192,7 +192,7 @@ export function restoreMembership(tracker: ProgressTracker, lastIndex: number, s
     ...state.learners.map(change(CONF_ADD_LEARNER)),
     ...state.learnersNext.map(change(CONF_ADD_LEARNER)),
   ];
-  // Without an outgoing half the members join one by one. With one, it is built first, and becomes
+  // Without an outgoing half the peers join one by one. With one, it is built first, and becomes
   // the outgoing half when the joint configuration is entered.
   for (const single of outgoing.length === 0 ? incoming : outgoing) {
     const result = new ConfChanger(tracker, lastIndex).simple([single]);

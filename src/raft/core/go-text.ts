@@ -1,6 +1,6 @@
 /**
  * Text as Go's fmt package and its protocol buffers print it, where log lines and descriptions of
- * etcd's raft contain it: quoted bytes, and members of a group.
+ * etcd's raft contain it: quoted bytes, and peers of a group.
  */
 
 import type { ConfState } from './state.js';
@@ -68,7 +68,7 @@ function hexDigits(value: number, digits: number): string {
   return value.toString(16).padStart(digits, '0');
 }
 
-/** Members of a group in the text format of protocol buffers. */
+/** Peers of a group in the text format of protocol buffers. */
 export function confStateText(state: ConfState): string {
   const fields = (name: string, ids: readonly number[]): string[] => ids.map((id) => `${name}:${id}`);
   return [

@@ -93,7 +93,7 @@ export class RaftNode {
   }
 
   /**
-   * Starts a new group with these members: each gets an entry that adds it. Every member bootstraps
+   * Starts a new group with these peers: each gets an entry that adds it. Every peer bootstraps
    * with the same peers, in the same order, and an empty storage.
    * @throws RaftError `invalid` when there are no peers, or something is stored.
    */
@@ -204,7 +204,7 @@ export class RaftNode {
   }
 
   /**
-   * Proposes a change of the members. One that may not be made now is replaced by an empty entry
+   * Proposes a change of the peers. One that may not be made now is replaced by an empty entry
    * when the leader appends it. @throws ProposalDroppedError.
    */
   proposeConfChange(change: AnyConfChange): void {
@@ -235,7 +235,7 @@ export class RaftNode {
     this.#request(MSG_READ_INDEX, NONE, [new Entry(ENTRY_NORMAL, 0, 0, context)]);
   }
 
-  /** Hands leadership over, as far as it can within an election timeout. Works on any member. */
+  /** Hands leadership over, as far as it can within an election timeout. Works on any peer. */
   transferLeader(to: number): void {
     this.#request(MSG_TRANSFER_LEADER, to, NO_ENTRIES);
   }
@@ -303,7 +303,7 @@ export class RaftNode {
     return new Status(this.#raft);
   }
 
-  /** Returns the status without the members and their progress, which is cheap enough for every tick. */
+  /** Returns the status without the peers and their progress, which is cheap enough for every tick. */
   basicStatus(): BasicStatus {
     return new BasicStatus(this.#raft);
   }

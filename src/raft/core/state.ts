@@ -23,7 +23,7 @@ export function isEmptyHardState(state: HardState): boolean {
   return state.term === 0 && state.vote === NONE && state.commit === 0;
 }
 
-/** The members of a group as plain data. Ids are sorted. */
+/** The peers of a group as plain data. Ids are sorted. */
 export class ConfState {
   readonly voters: readonly number[];
   readonly learners: readonly number[];
@@ -49,7 +49,7 @@ export class ConfState {
   }
 }
 
-/** Same members in the same roles, in any order. */
+/** Same peers in the same roles, in any order. */
 export function equalConfStates(a: ConfState, b: ConfState): boolean {
   return (
     sameIds(a.voters, b.voters) &&

@@ -1,5 +1,5 @@
 /**
- * The configuration in force, the progress of every member and the votes of the current campaign.
+ * The configuration in force, the progress of every peer and the votes of the current campaign.
  * Quorum questions about a group are answered here. Owned by one Raft.
  */
 
@@ -9,7 +9,7 @@ import { IdSet, JointConfig, MajorityConfig, VOTE_WON, type AckedIndexer } from 
 import type { VoteResult } from './quorum.js';
 import { ConfState } from './state.js';
 
-/** The members of a group and their roles. Voters and learners never intersect, even in a joint configuration. */
+/** The peers of a group and their roles. Voters and learners never intersect, even in a joint configuration. */
 export class TrackerConfig {
   readonly voters: JointConfig;
   readonly learners: IdSet;
@@ -71,7 +71,7 @@ export class ProgressTracker implements AckedIndexer {
     this.#inflightBytesMax = inflightBytesMax;
   }
 
-  /** The progress of a member that joins: probed from `next` on. */
+  /** The progress of a peer that joins: probed from `next` on. */
   newProgress(id: number, next: number, isLearner: boolean): Progress {
     const inflights = new Inflights(this.#inflightCountMax, this.#inflightBytesMax);
     const progress = new Progress(id, next, inflights, isLearner);
@@ -81,7 +81,7 @@ export class ProgressTracker implements AckedIndexer {
     return progress;
   }
 
-  /** A tracker with the same limits and no members. */
+  /** A tracker with the same limits and no peers. */
   emptied(): ProgressTracker {
     return new ProgressTracker(this.#inflightCountMax, this.#inflightBytesMax);
   }

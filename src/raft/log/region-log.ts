@@ -63,7 +63,7 @@ export class RegionLog implements RaftStorage {
   readonly regionId: number;
   hardState = new HardState(0, 0, 0);
   /** Set before the replica is built. */
-  members = new ConfState();
+  confState = new ConfState();
   /** Called when a follower needs entries that were truncated. */
   snapshotSource: (to: number) => Snapshot | undefined = () => undefined;
   #offset = 0;
@@ -85,7 +85,7 @@ export class RegionLog implements RaftStorage {
   }
 
   initialState(): { hardState: HardState; confState: ConfState } {
-    return { hardState: this.hardState, confState: this.members };
+    return { hardState: this.hardState, confState: this.confState };
   }
 
   entries(lo: number, hi: number, bytesMax: number): Entry[] {

@@ -155,7 +155,7 @@ export function probesOf(member: PdMember): { health: () => string; readiness: (
 
 function isVoter({ regions }: PdMember['store']): boolean {
   const region = regions.peers.get(PD_REGION)?.region;
-  return region?.members.voters.includes(region.peerId) === true;
+  return region?.confState.voters.includes(region.peerId) === true;
 }
 
 function sourceOf(member: PdMember, link: PdLink | undefined, monitor: NodeMonitor): StatsSource {

@@ -8,7 +8,7 @@ import { redactedCopy } from '../../base/text/redacted-copy.js';
 import { PACKAGE_VERSION } from '../../base/version.js';
 import type { NodeTls, TlsFiles } from '../../cluster/config/tls-files.js';
 import { type TlsStats, tlsStats } from '../../cluster/config/tls-stats.js';
-import { membersOf } from '../../cluster/raftstore/inspect/store-status.js';
+import { peersOf } from '../../cluster/raftstore/inspect/store-status.js';
 import { plainSetAsideDirectories } from '../../cluster/raftstore/lifecycle/set-aside.js';
 import type { Peer } from '../../cluster/raftstore/peer.js';
 import { ALARM_KINDS } from '../../cluster/rpc/messages/alarms.js';
@@ -173,5 +173,5 @@ export function nodeStats(node: ClusterNode): object {
 /** True if the peer leads, and some store of its region is not connected. */
 function isMissingReplica({ isLeader, region }: Peer, { options, addressBook }: ClusterNode['store']): boolean {
   const isDisconnected = (storeId: number): boolean => storeId !== options.storeId && !addressBook.isConnected(storeId);
-  return isLeader && membersOf(region).some(({ storeId }) => isDisconnected(storeId));
+  return isLeader && peersOf(region).some(({ storeId }) => isDisconnected(storeId));
 }

@@ -107,9 +107,9 @@ export class ReplicaComparer {
     const { env, store } = this.#host;
     const peer = store.regions.peers.get(regionId);
     if (peer?.region.state !== 'live' || store.regions.isFrozen(peer)) return undefined;
-    const { members, peerId, epochVersion: rangeVersion } = peer.region;
-    if (!members.voters.includes(peerId) || this.#sweep.isClosed) return undefined;
-    const ring = members.voters.map((id) => peer.storeOf(id)).sort((a, b) => a - b);
+    const { confState, peerId, epochVersion: rangeVersion } = peer.region;
+    if (!confState.voters.includes(peerId) || this.#sweep.isClosed) return undefined;
+    const ring = confState.voters.map((id) => peer.storeOf(id)).sort((a, b) => a - b);
     const own = ring.indexOf(store.options.storeId);
     const others = [...ring.slice(own + 1), ...ring.slice(0, own)];
     if (others.length === 0) return 'sound';

@@ -45,11 +45,11 @@ export function settingsOf(topology: Topology): Settings {
     start_key: asText(one.start_key),
     end_key: asText(one.end_key),
   }));
-  for (const { regionId, start, end, members } of regionsOf({ ...topology, regions: regions ?? [] })) {
+  for (const { regionId, start, end, storeIds } of regionsOf({ ...topology, regions: regions ?? [] })) {
     add(`region ${regionId}`, {
       start_key: start && `"${readableKey(start)}"`,
       end_key: end && `"${readableKey(end)}"`,
-      peers: [...members].sort((a, b) => a - b).join(','),
+      peers: [...storeIds].sort((a, b) => a - b).join(','),
     });
   }
   return settings;

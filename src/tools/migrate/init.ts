@@ -212,7 +212,7 @@ function firstRow(
     confVersion: 2,
     stores: new Map([[peerId, storeId]]),
     addresses: new Map(),
-    members: new ConfState([peerId]),
+    confState: new ConfState([peerId]),
     leaving: new Map(),
     applied: 1,
     appliedTerm: 1,

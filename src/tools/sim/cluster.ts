@@ -456,7 +456,7 @@ function regionsOf(
     const first = i % stores;
     const spread = [...ids.slice(first), ...ids.slice(0, first)].slice(0, SPREAD_REPLICAS);
     const usual = isSpread ? spread : ids;
-    const members = placements?.[i] ?? (isUnreplicated === true ? [first + 1] : usual);
-    return { regionId: i + 1, start: bounds[i], end, members };
+    const storeIds = placements?.[i] ?? (isUnreplicated === true ? [first + 1] : usual);
+    return { regionId: i + 1, start: bounds[i], end, storeIds };
   });
 }

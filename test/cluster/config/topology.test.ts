@@ -47,7 +47,7 @@ it('names the machine of a store, if the file does', () => {
 
 describe('regions of a topology', () => {
   it('default to one region on all stores', () => {
-    const whole = { regionId: 1, start: undefined, end: undefined, members: [1, 2, 3] };
+    const whole = { regionId: 1, start: undefined, end: undefined, storeIds: [1, 2, 3] };
     expect(regionsOf(parseWith({}))).toEqual([whole]);
     expect(regionsOf(parseWith({ regions: [] }))).toEqual([whole]);
     expect(regionsOf(parseWith({ regions: [{ id: 1, peers }] }))).toEqual([{ ...whole, members: [1] }]);
@@ -61,9 +61,9 @@ describe('regions of a topology', () => {
     ];
     const [low, high] = [Uint8Array.of(0x61, 0xff, 0), new TextEncoder().encode('grün\\')];
     expect(regionsOf(parseWith({ pd, regions }))).toEqual([
-      { regionId: 9, start: undefined, end: low, members: [1] },
-      { regionId: 2, start: low, end: high, members: [2] },
-      { regionId: 7, start: high, end: undefined, members: [3] },
+      { regionId: 9, start: undefined, end: low, storeIds: [1] },
+      { regionId: 2, start: low, end: high, storeIds: [2] },
+      { regionId: 7, start: high, end: undefined, storeIds: [3] },
     ]);
   });
 

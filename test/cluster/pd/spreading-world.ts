@@ -45,8 +45,8 @@ export class SpreadingWorld extends SimulatedCluster {
   voters(): ReadonlyMap<number, readonly number[]> {
     const found = new Map<number, readonly number[]>();
     for (const { region, isLeader, regionId } of this.peers) {
-      if (!isLeader || region.members.learners.length > 0) continue;
-      const stores = region.members.voters.map((id) => region.stores.get(id) ?? 0);
+      if (!isLeader || region.confState.learners.length > 0) continue;
+      const stores = region.confState.voters.map((id) => region.stores.get(id) ?? 0);
       stores.sort((a, b) => a - b);
       found.set(regionId, stores);
     }

@@ -47,7 +47,7 @@ it('runs no iteration before the workdir durably counts as served', async () => 
 
 it('leaves the workdir seeded if the replicas cannot be loaded', async () => {
   const { env, open } = await seeded();
-  vi.spyOn(Bootstrap.prototype, 'checkMembers').mockImplementationOnce(() => {
+  vi.spyOn(Bootstrap.prototype, 'checkStores').mockImplementationOnce(() => {
     throw new Error('wrong members');
   });
   await expect(open()).rejects.toThrow('wrong members');

@@ -17,7 +17,7 @@ export function metaOf(regionId: number, start: string, end: string, more: Parti
     confVersion: 1,
     stores: new Map(ids.map((id, i) => [id, i + 1])),
     addresses: new Map(),
-    members: new ConfState(ids),
+    confState: new ConfState(ids),
     leaving: new Map(),
     applied: 20,
     appliedTerm: 2,

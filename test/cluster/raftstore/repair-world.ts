@@ -27,8 +27,8 @@ export class RepairWorld extends SimulatedCluster {
     for (const id of this.storeIds) await this.settled(this.startStore(id, { isFirstStart: true }));
     await this.until(() => this.#regions.every(({ regionId }) => this.leader(regionId) !== 0));
     await this.pass(1_500);
-    for (const { regionId, members } of this.#regions) {
-      await this.run((admin) => admin.transferLeader(regionId, members[0] ?? 0));
+    for (const { regionId, storeIds } of this.#regions) {
+      await this.run((admin) => admin.transferLeader(regionId, storeIds[0] ?? 0));
     }
     return this;
   }
@@ -69,7 +69,7 @@ export class RepairWorld extends SimulatedCluster {
     const region = this.leaderPeer(regionId)?.region;
     const votes = (storeId: number): boolean => {
       const own = this.peer(storeId, regionId)?.region;
-      return own?.applied === region?.applied && region?.members.voters.includes(own?.peerId ?? 0) === true;
+      return own?.applied === region?.applied && region?.confState.voters.includes(own?.peerId ?? 0) === true;
     };
     return region?.stores.size === stores.length && stores.every(votes);
   }

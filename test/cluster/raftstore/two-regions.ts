@@ -66,14 +66,14 @@ export class TwoRegions {
   readonly group: StoreGroup;
 
   constructor(seed: number, options: GroupOptions = {}) {
-    const members = [...IDS];
+    const storeIds = [...IDS];
     this.group = new StoreGroup(seed, {
       engine: { memtableBytes: 64 * 1024 },
       pd: this.pd,
       ...options,
       regions: [
-        { regionId: 1, start: undefined, end: BORDER, members },
-        { regionId: 2, start: BORDER, end: undefined, members },
+        { regionId: 1, start: undefined, end: BORDER, storeIds },
+        { regionId: 2, start: BORDER, end: undefined, storeIds },
       ],
     });
     this.pd.group = this.group;

@@ -165,8 +165,8 @@ describe('a gateway without a majority', () => {
   it('answers PING and names itself while any region serves', async () => {
     const cut = Buffer.from('m');
     const regions = [
-      { regionId: 1, start: undefined, end: cut, members: [1] },
-      { regionId: 2, start: cut, end: undefined, members: [2] },
+      { regionId: 1, start: undefined, end: cut, storeIds: [1] },
+      { regionId: 2, start: cut, end: undefined, storeIds: [2] },
     ];
     const world = new GroupWorld({ regions });
     const [a, b] = (await world.startAll(2)) as [Peer, Peer];

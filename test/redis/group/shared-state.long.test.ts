@@ -141,8 +141,8 @@ describe('while only the region of the shared rows is down', () => {
   it('scripts and CONFIG do not wait for it', async () => {
     const cut = Buffer.from('m');
     const regions = [
-      { regionId: 1, start: undefined, end: cut, members: [1] },
-      { regionId: 2, start: cut, end: undefined, members: [2] },
+      { regionId: 1, start: undefined, end: cut, storeIds: [1] },
+      { regionId: 2, start: cut, end: undefined, storeIds: [2] },
     ];
     // In a few seeds, including the default one, the first command outlasts two timeouts.
     const world = new GroupWorld({ regions, seed: 2 });

@@ -6,7 +6,7 @@ import { PdWorld } from '../../cluster/pd/pd-world.js';
 const votersOf = (pd: PdWorld): number[] =>
   [...pd.members.values()].map(({ store }) => {
     const [peer] = [...store.peers].filter(({ regionId }) => regionId === PD_REGION);
-    return peer?.region.members.voters.length ?? 0;
+    return peer?.region.confState.voters.length ?? 0;
   });
 
 it('a member that lost its disk rejoins once it is told to', async () => {

@@ -20,8 +20,8 @@ const WENT_BACK: unknown = expect.stringMatching(/^Store \d lacks a state/);
 /** Store 1 has the keys before "n", which include the marker. The other stores have the rest. */
 function startWorld(others = [2]): Promise<FollowedWorld> {
   const regions = [
-    { regionId: 1, start: undefined, end: utf8('n'), members: [1] },
-    { regionId: 2, start: utf8('n'), end: undefined, members: others },
+    { regionId: 1, start: undefined, end: utf8('n'), storeIds: [1] },
+    { regionId: 2, start: utf8('n'), end: undefined, storeIds: others },
   ];
   return new FollowedWorld({ stores: [1, ...others], regions, times, raftLog }).start();
 }

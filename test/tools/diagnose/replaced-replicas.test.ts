@@ -21,8 +21,8 @@ function healthOf(world: SimulatedCluster): Promise<string> {
 function holdPromotions(): void {
   onTestFinished(
     wrapMethod(ChangeGuard.prototype, 'propose', function (propose, peer, planned) {
-      const { members, stores } = peer.region;
-      const isPromotion = members.learners.some((id) => stores.get(id) === planned.joins);
+      const { confState, stores } = peer.region;
+      const isPromotion = confState.learners.some((id) => stores.get(id) === planned.joins);
       return isPromotion ? Promise.resolve('lagging') : propose.call(this, peer, planned);
     }),
   );
@@ -31,7 +31,7 @@ function holdPromotions(): void {
 const untilLearnerOn = (world: SimulatedCluster, storeId: number): Promise<unknown> =>
   world.until(() => {
     const region = world.peer(storeId)?.region;
-    return region?.state === 'live' && region.members.learners.includes(region.peerId);
+    return region?.state === 'live' && region.confState.learners.includes(region.peerId);
   });
 
 it.each([[[1]], [[1, 2]]])('a cluster of the stores %j is healthy while it grows', async (stores) => {

@@ -79,7 +79,7 @@ it('continues region by region if outages of PD enclose its snapshot', async () 
 
 it('resolves the locks in the workdir of a store, and names what the store lacks', async () => {
   // Store 1 has the keys before "t".
-  const regions = regionsCutAt(['g', 't'], [1]).map((region, i) => (i === 2 ? { ...region, members: [2] } : region));
+  const regions = regionsCutAt(['g', 't'], [1]).map((region, i) => (i === 2 ? { ...region, storeIds: [2] } : region));
   const world = await startCluster({ stores: [1, 2], times: TIMES, regions });
   const db = await world.connect();
   await world.settled(db.batch(['a', 'h', 'i', 'j', 'z'].map((key) => ({ type: 'put', key, value: 'old' }))));

@@ -30,7 +30,7 @@ describe('the topology of a playground', () => {
 
   it('spreads three replicas of each region if PD manages them', async () => {
     const membersOf = async (pd: number): Promise<readonly (readonly number[])[]> =>
-      regionsOf(await newLocalTopology('/home', { nodes: 5, regions: 5, pd })).map(({ members }) => members);
+      regionsOf(await newLocalTopology('/home', { nodes: 5, regions: 5, pd })).map(({ storeIds }) => storeIds);
     const spread = await membersOf(1);
     expect(spread[0]).toEqual([1, 2, 3]);
     for (const store of [1, 2, 3, 4, 5]) {

@@ -16,7 +16,7 @@ const BORDERS = [undefined, Buffer.from('h'), Buffer.from('p'), undefined];
 async function storeWith(homes: readonly number[], timeOffsetMs = 0): Promise<SimEnv> {
   const env = envOn(1);
   const regions = homes.map((storeId, i) => {
-    return { regionId: 3 - i, start: BORDERS[i], end: BORDERS[i + 1], members: [storeId] };
+    return { regionId: 3 - i, start: BORDERS[i], end: BORDERS[i + 1], storeIds: [storeId] };
   });
   const options = {
     ...{ clusterId: 'test', storeId: 1, members: [1], regions, isFirstStart: true },

@@ -10,8 +10,8 @@ import type { Plan, PlannedRegion } from './plan.js';
 import { SILENT_MS } from './snapshot.js';
 
 /**
- * An operator who changes members by hand has this long for the next step. It must exceed SILENT_MS, so that every
- * report which still counts was sent after the members became what they are.
+ * An operator who changes peers by hand has this long for the next step. It must exceed SILENT_MS, so that every
+ * report which still counts was sent after the peers became what they are.
  */
 const SETTLED_MS = 20_000;
 /** A learner is removed when its store has been silent for this long. */

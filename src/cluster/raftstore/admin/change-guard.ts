@@ -4,7 +4,7 @@
  * applies the rules of change-safety.ts.
  *
  * PD contributes what Raft cannot know: the hosts of the stores, which stores an operator drains, and which changes PD
- * scheduled itself. The guard never relies on PD for the health of a replica, and an operator can change the members
+ * scheduled itself. The guard never relies on PD for the health of a replica, and an operator can change the peers
  * while PD is down.
  */
 
@@ -90,10 +90,10 @@ export class ChangeGuard {
   }
 
   #factsOf(peer: Peer, planned: PlannedChange, probe: number, report: StoresReport): ReplicaFacts {
-    const { stores, members, regionId } = peer.region;
+    const { stores, confState, regionId } = peer.region;
     const { progress } = peer.node.status();
-    // A replica that is not a member yet is assumed to be healthy. The guard checks the change again before that
-    // replica votes.
+    // A replica that has not joined the region yet is assumed to be healthy. The guard checks the change again before
+    // that replica votes.
     const isNew = planned.joins !== 0 && ![...stores.values()].includes(planned.joins);
     const storesWhere = (holds: (peerId: number) => boolean): ReadonlySet<number> => {
       const ids = [...stores].flatMap(([id, storeId]) => (holds(id) ? [storeId] : []));
@@ -106,7 +106,7 @@ export class ChangeGuard {
     const isAutomatic = planned.isAutomatic === true || isScheduled(regionId, planned, report);
     const leaving = report.stores.find(({ storeId }) => storeId === planned.leaves);
     return {
-      voters: members.voters.map((id) => stores.get(id) ?? 0),
+      voters: confState.voters.map((id) => stores.get(id) ?? 0),
       healthy: storesWhere((id) => (progress.get(id)?.match ?? 0) >= probe && !isCorrupt(id)),
       answering: storesWhere((id) => !this.#host.activity.isSilent(peer, id)),
       hosts: new Map(report.stores.flatMap(({ storeId, host }) => (host ? [[storeId, host]] : []))),

@@ -3,17 +3,17 @@
  *
  * 1. Trigger. An operator or PD sends a `members` command to the leader. Before an addition, the sender has sent `join`
  *    to the new store, which has drawn a peer id and created an uninitialized replica.
- * 2. The leader proposes the first step (`memberChangeOf`). A new replica becomes a learner, and catches up from a Raft
+ * 2. The leader proposes the first step (`peerChangeOf`). A new replica becomes a learner, and catches up from a Raft
  *    snapshot. A voter that is to be removed is demoted to a learner. The entry also records which replicas are
  *    leaving, so any later leader can continue.
  * 3. At every tick the leader proposes the next step, if one is due (`nextChangeOf`). It promotes a learner that has
  *    caught up, and removes a demoted one. In a replacement, promotion and demotion happen together through joint
  *    consensus. A leader that is itself being replaced first transfers its leadership.
  * 4. Every replica applies each step: region/conf-change.ts computes the new metadata. A replica that is no longer a
- *    member is destroyed.
+ *    peer is destroyed.
  *
- * The leader also starts a change by itself, for a member that its store has lost (`lostChangeOf`,
- * repair/lost-replicas.ts), and for a member on a store that a recovery has banned.
+ * The leader also starts a change by itself, for a peer that its store has lost (`lostChangeOf`,
+ * repair/lost-replicas.ts), and for a peer on a store that a recovery has banned.
  *
  * Each step passes through change-guard.ts, which refuses it if it would endanger the quorum. The planning functions
  * here are pure.
@@ -48,7 +48,7 @@ export interface KnownStores {
   addressOf(storeId: number): string;
 }
 
-/** A member that its store no longer has. */
+/** A peer that its store no longer has. */
 export interface LostReplica {
   readonly regionId: number;
   readonly peerId: number;
@@ -68,7 +68,7 @@ export class ConfChanges {
   readonly #guard: ChangeGuard;
   /** The leaders whose next step is waiting for the guard. */
   readonly #stepping = new Set<Peer>();
-  /** The lost members that the leaders are to replace, by store id. */
+  /** The lost peers that the leaders are to replace, by store id. */
   readonly #lost = new Map<number, readonly LostReplica[]>();
 
   constructor(host: ConfChangesHost) {
@@ -83,7 +83,7 @@ export class ConfChanges {
     if (address !== '' && !book.learn(storeId, address)) {
       return refused('NOKV_INVALID', `Cannot add store ${storeId}: "${address}" is not a valid address`);
     }
-    const planned = memberChangeOf(leader.region, call, book);
+    const planned = peerChangeOf(leader.region, call, book);
     if (typeof planned === 'string') {
       return refused('NOKV_INVALID', `Cannot change the members: ${planned}`);
     }
@@ -95,7 +95,7 @@ export class ConfChanges {
     return hazard === undefined ? this.#host.status(leader.regionId) : refusalOf(hazard, planned);
   }
 
-  /** Records which members on a store the leaders are to replace, in place of the earlier ones. */
+  /** Records which peers on a store the leaders are to replace, in place of the earlier ones. */
   setLost(storeId: number, lost: readonly LostReplica[]): void {
     if (lost.length === 0) this.#lost.delete(storeId);
     else this.#lost.set(storeId, lost);
@@ -111,25 +111,25 @@ export class ConfChanges {
     return undefined;
   }
 
-  /** Plans the next step in the removal of a member on a banned store. */
+  /** Plans the next step in the removal of a peer on a banned store. */
   #bannedChange({ region }: Peer): PlannedChange | undefined {
     const { bannedStores } = this.#host.regions.cluster.record;
-    if (bannedStores.length === 0 || region.members.votersOutgoing.length > 0) return undefined;
-    const members = [...region.stores].filter(([, storeId]) => bannedStores.includes(storeId));
-    const isLearner = ([id]: readonly [number, number]): boolean => region.members.learners.includes(id);
+    if (bannedStores.length === 0 || region.confState.votersOutgoing.length > 0) return undefined;
+    const banned = [...region.stores].filter(([, storeId]) => bannedStores.includes(storeId));
+    const isLearner = ([id]: readonly [number, number]): boolean => region.confState.learners.includes(id);
     // Voters go first, because they count against the quorum.
-    const [peerId, storeId] = members.find((one) => !isLearner(one)) ?? members[0] ?? [];
+    const [peerId, storeId] = banned.find((one) => !isLearner(one)) ?? banned[0] ?? [];
     if (peerId === undefined || storeId === undefined) return undefined;
     if (isLearner([peerId, storeId])) return learnerRemoval(region, storeId, this.#host.book);
     const call = { kind: 'members', isAdded: false, storeId, peerId, address: '' } as const;
-    const planned = memberChangeOf(region, call, this.#host.book);
+    const planned = peerChangeOf(region, call, this.#host.book);
     return typeof planned === 'object' ? planned : undefined;
   }
 
   /** Proposes the next step of a change in progress, if one is due. */
   tick(leader: Peer): void {
     const { activity, book } = this.#host;
-    const { learners, votersOutgoing } = leader.region.members;
+    const { learners, votersOutgoing } = leader.region.confState;
     const isChanging = learners.length + votersOutgoing.length + leader.region.leaving.size > 0;
     const repair = this.#lostChange(leader) ?? this.#bannedChange(leader);
     if (!isChanging && repair === undefined) return;
@@ -160,18 +160,18 @@ const SAME_VOTERS: VoterChange = { joins: 0, leaves: 0 };
  * Plans the first step of a `members` command. Returns a string with the reason if it is invalid, and undefined if it
  * is already under way.
  */
-export function memberChangeOf(
+export function peerChangeOf(
   region: RegionMeta,
   call: ChangePeerCall,
   known: KnownStores,
 ): PlannedChange | string | undefined {
   const { isAdded, storeId } = call;
-  const found = memberOn(region, storeId);
+  const found = peerOn(region, storeId);
   if (isAdded) return found === undefined ? addition(region, call, known) : `store ${storeId} is already a member`;
   if (found === undefined) return `store ${storeId} is not a member`;
   if (call.peerId !== 0 && call.peerId !== found) return `store ${storeId} has a new replica`;
   if (found === region.peerId) return leaderRemovalRefusal(region, storeId);
-  if (region.members.learners.includes(found)) {
+  if (region.confState.learners.includes(found)) {
     return region.leaving.has(found) ? undefined : learnerRemoval(region, storeId, known);
   }
   // Replicas that have not applied this change still count the leaving replica's vote. It is therefore only demoted
@@ -182,7 +182,7 @@ export function memberChangeOf(
 }
 
 /**
- * Plans the next step in the replacement of a lost member on its own store. A voter is demoted. A learner is exchanged
+ * Plans the next step in the replacement of a lost peer on its own store. A voter is demoted. A learner is exchanged
  * for the new replica in one step, so the region never has two peers on the store, and never forgets that it should
  * have one there.
  */
@@ -191,11 +191,11 @@ function lostChangeOf(
   { peerId, replacement }: LostReplica,
   known: KnownStores,
 ): PlannedChange | undefined {
-  const { members } = region;
+  const { confState } = region;
   const storeId = region.stores.get(peerId);
   const isLeaving = region.leaving.has(peerId);
-  if (storeId === undefined || isLeaving || members.votersOutgoing.length > 0) return undefined;
-  if (members.voters.includes(peerId)) {
+  if (storeId === undefined || isLeaving || confState.votersOutgoing.length > 0) return undefined;
+  if (confState.voters.includes(peerId)) {
     const change = changeOf([demote(peerId)], region, known);
     return { joins: 0, leaves: storeId, change, isAutomatic: true };
   }
@@ -209,7 +209,7 @@ function lostChangeOf(
 
 /** Plans the removal of the learner on a store; undefined if the store has no learner. */
 function learnerRemoval(region: RegionMeta, storeId: number, known: KnownStores): PlannedChange | undefined {
-  const learner = region.members.learners.find((id) => region.stores.get(id) === storeId);
+  const learner = region.confState.learners.find((id) => region.stores.get(id) === storeId);
   if (learner === undefined) return undefined;
   return { ...SAME_VOTERS, change: changeOf([remove(learner)], region, known) };
 }
@@ -218,11 +218,11 @@ const promote = (nodeId: number): ConfChangeSingle => ({ type: CONF_ADD_NODE, no
 const demote = (nodeId: number): ConfChangeSingle => ({ type: CONF_ADD_LEARNER, nodeId });
 const remove = (nodeId: number): ConfChangeSingle => ({ type: CONF_REMOVE_NODE, nodeId });
 
-const memberOn = ({ stores }: RegionMeta, storeId: number): number | undefined =>
+const peerOn = ({ stores }: RegionMeta, storeId: number): number | undefined =>
   [...stores].find(([, store]) => store === storeId)?.[0];
 
-function leaderRemovalRefusal({ regionId, members, stores, peerId }: RegionMeta, storeId: number): string {
-  const next = members.voters.find((id) => id !== peerId);
+function leaderRemovalRefusal({ regionId, confState, stores, peerId }: RegionMeta, storeId: number): string {
+  const next = confState.voters.find((id) => id !== peerId);
   if (next === undefined) return `store ${storeId} is the only member`;
   const command = `nokv regions transfer-leader --region ${regionId} --store ${stores.get(next)}`;
   return `store ${storeId} is the leader; transfer the leadership first: ${command}`;
@@ -244,9 +244,9 @@ function addition(
   const stores = new Map([...region.stores, [peerId, storeId]]);
   const leaving = new Map(region.leaving);
   if (replaces !== 0) {
-    const before = memberOn(region, replaces);
+    const before = peerOn(region, replaces);
     if (before === undefined) return `store ${replaces} is not a member`;
-    if (!region.members.voters.includes(before)) return `store ${replaces} does not vote`;
+    if (!region.confState.voters.includes(before)) return `store ${replaces} does not vote`;
     leaving.set(before, peerId);
   }
   const learner = { type: CONF_ADD_LEARNER, nodeId: peerId } as const;
@@ -283,8 +283,8 @@ function nextChangeOf(
   known: KnownStores,
   isSilent: (peerId: number) => boolean,
 ): PlannedChange | number | undefined {
-  const { members, leaving, peerId, stores } = region;
-  const { voters, learners, votersOutgoing } = members;
+  const { confState, leaving, peerId, stores } = region;
+  const { voters, learners, votersOutgoing } = confState;
   if (votersOutgoing.length > 0) return leaveJoint(region, status);
   const demoted = learners.find((id) => leaving.has(id));
   if (demoted !== undefined) return learnerRemoval(region, stores.get(demoted) ?? 0, known);

@@ -111,7 +111,7 @@ export class Handover {
   }
 
   #fitterVoters(peer: Peer): number[] {
-    const { members, peerId, regionId } = peer.region;
-    return members.voters.filter((id) => id !== peerId && this.#host.fitness.isFitter(peer.storeOf(id), regionId));
+    const { confState, peerId, regionId } = peer.region;
+    return confState.voters.filter((id) => id !== peerId && this.#host.fitness.isFitter(peer.storeOf(id), regionId));
   }
 }

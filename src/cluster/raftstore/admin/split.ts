@@ -249,7 +249,7 @@ export function proposeSplit(regions: Regions, leader: Peer, call: SplitCall): R
   const isWithin = compareArrays(key, region.start ?? FIRST_KEY) > 0 && containsKey(region, key);
   if (!isWithin) return refused('NOKV_EPOCH', 'Cannot split: the key is not inside the region');
   const isBusy = adminProposer.isBlocked || region.dependsOn !== undefined;
-  if (isBusy || region.members.votersOutgoing.length + region.leaving.size > 0) {
+  if (isBusy || region.confState.votersOutgoing.length + region.leaving.size > 0) {
     const message = 'Cannot split: a split, merge or membership change is in progress';
     return refused('NOKV_BUSY', message, { isRetryable: true });
   }

@@ -25,10 +25,10 @@ const POLL_MS = 10;
  * leadership back.
  */
 export function transferLeader(leader: Peer, storeId: number, fitness: Fitness): Reply | undefined {
-  const { members, stores, peerId } = leader.region;
-  const target = members.voters.find((id) => stores.get(id) === storeId);
+  const { confState, stores, peerId } = leader.region;
+  const target = confState.voters.find((id) => stores.get(id) === storeId);
   if (target === undefined) {
-    const voters = members.voters.map((id) => stores.get(id)).join(', ');
+    const voters = confState.voters.map((id) => stores.get(id)).join(', ');
     const message = `Cannot transfer the leadership: store ${storeId} has no voter; the voters are on stores ${voters}`;
     return refused('NOKV_INVALID', message);
   }

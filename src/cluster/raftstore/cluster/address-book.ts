@@ -84,13 +84,13 @@ export class AddressBook {
   }
 
   /**
-   * The addresses for clients, with this store first. A store is listed if it is configured, is in `members`, or is
+   * The addresses for clients, with this store first. A store is listed if it is configured, is in `storeIds`, or is
    * connected.
    */
-  list(members: ReadonlySet<number>): StoreAddress[] {
+  list(storeIds: ReadonlySet<number>): StoreAddress[] {
     const isOwn = (id: number): number => Number(id === this.#storeId);
     return [...this.#addresses]
-      .filter(([id]) => this.#configured.has(id) || members.has(id) || this.isConnected(id))
+      .filter(([id]) => this.#configured.has(id) || storeIds.has(id) || this.isConnected(id))
       .map(([storeId, address]) => ({ storeId, address }))
       .sort((a, b) => isOwn(b.storeId) - isOwn(a.storeId));
   }

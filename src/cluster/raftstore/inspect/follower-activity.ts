@@ -56,10 +56,10 @@ export class FollowerActivity {
 
   /** True if the leader and the voters that have answered it since this monotonic time are a majority. */
   hasQuorumSince(leader: Peer, sinceMs: number): boolean {
-    const { members, peerId } = leader.region;
+    const { confState, peerId } = leader.region;
     const { answers } = this.#activityOf(leader);
-    const answering = members.voters.filter((id) => id === peerId || (answers.get(id)?.ms ?? -Infinity) >= sinceMs);
-    return 2 * answering.length > members.voters.length;
+    const answering = confState.voters.filter((id) => id === peerId || (answers.get(id)?.ms ?? -Infinity) >= sinceMs);
+    return 2 * answering.length > confState.voters.length;
   }
 
   /** True if the follower has ignored the leader for a while. At the start of a term no follower is silent yet. */

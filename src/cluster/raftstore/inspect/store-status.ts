@@ -111,12 +111,12 @@ function isActive({ book, activity, regions }: StatusHost, leader: Peer, peerId:
   return book.isConnected(leader.storeOf(peerId)) && !activity.isSilent(leader, peerId);
 }
 
-export function membersOf({ members, stores }: RegionMeta): Member[] {
-  const ids = [...new Set([...members.voters, ...members.votersOutgoing, ...members.learners])];
+export function peersOf({ confState, stores }: RegionMeta): Member[] {
+  const ids = [...new Set([...confState.voters, ...confState.votersOutgoing, ...confState.learners])];
   return ids.map((peerId) => ({
     peerId,
     storeId: stores.get(peerId) ?? 0,
-    role: members.learners.includes(peerId) ? 'learner' : 'voter',
+    role: confState.learners.includes(peerId) ? 'learner' : 'voter',
   }));
 }
 
@@ -133,7 +133,7 @@ function roleOf(peer: Peer): RegionStatus['role'] {
   const { problem, role } = peer;
   const region = peer.region;
   if (problem !== '') return 'failed';
-  return region.members.learners.includes(region.peerId) ? 'learner' : ROLES[role];
+  return region.confState.learners.includes(region.peerId) ? 'learner' : ROLES[role];
 }
 
 function regionStatus(peer: Peer, from: StatusHost): Omit<RegionStatus, 'bytes' | 'traffic'> {
@@ -145,7 +145,7 @@ function regionStatus(peer: Peer, from: StatusHost): Omit<RegionStatus, 'bytes' 
     end: region.end,
     rangeVersion: region.epochVersion,
     memberVersion: region.confVersion,
-    members: membersOf(region),
+    members: peersOf(region),
     peerId: region.peerId,
     role: roleOf(peer),
     term: peer.term,

@@ -3,11 +3,11 @@
  *
  * 1. `--init` makes each store draw a random peer id for each of its regions, and store it as `empty` metadata
  *    (initial-metadata.ts).
- * 2. The stores broadcast their peer ids every few ticks. A store that has heard the ids of all members persists that
+ * 2. The stores broadcast their peer ids every few ticks. A store that has heard the ids of all peers persists that
  *    set, and then broadcasts it too.
- * 3. When all members have reported the same set, each writes the same `live` metadata and starts its peer at log
+ * 3. When all peers have reported the same set, each writes the same `live` metadata and starts its peer at log
  *    index 1. The founding region also derives the identity of the cluster from the set.
- * 4. A store that has started answers late broadcasts with the ids in its metadata, so that slower members can finish.
+ * 4. A store that has started answers late broadcasts with the ids in its metadata, so that slower peers can finish.
  *
  * region/bootstrap-agreement.ts has the rules of this agreement. Because peer ids are random, a store that lost its
  * disk comes back with a new id, and can never vote under the old one. A store that finds that the region started
@@ -72,22 +72,22 @@ export class Bootstrap {
   }
 
   /**
-   * Checks that the store is started with the same members as at the bootstrap. Otherwise a store that was bootstrapped
+   * Checks that the store is started with the same peers as at the bootstrap. Otherwise a store that was bootstrapped
    * alone would serve alone while the other stores wait for it, and acknowledge writes that are on one disk only.
    * @throws NokvError NOKV_REFUSED
    */
-  checkMembers({ regionId, state, stores, confVersion }: RegionMeta): void {
-    const configured = this.#firstRegion(regionId)?.members ?? [];
+  checkStores({ regionId, state, stores, confVersion }: RegionMeta): void {
+    const configured = this.#firstRegion(regionId)?.storeIds ?? [];
     if (!configured.includes(this.#host.regions.store.storeId)) return;
     if (state === 'gone' || stores.size === 0 || confVersion > BOOTSTRAP_CONF_VERSION) return;
-    const members = [...stores.values()].sort((a, b) => a - b);
+    const storeIds = [...stores.values()].sort((a, b) => a - b);
     const wanted = [...new Set(configured)].sort((a, b) => a - b);
-    if (members.join() === wanted.join()) return;
+    if (storeIds.join() === wanted.join()) return;
     throw new NokvError(
       'NOKV_REFUSED',
-      `Cannot start: the cluster was bootstrapped with ${storeNames(members)}, not with ${storeNames(wanted)}`,
+      `Cannot start: the cluster was bootstrapped with ${storeNames(storeIds)}, not with ${storeNames(wanted)}`,
       {
-        details: { members: members.join(), wanted: wanted.join() },
+        details: { members: storeIds.join(), wanted: wanted.join() },
         hint: 'Start the node with the original stores. If the cluster has no data yet, move the workdir aside and start again with --init',
       },
     );
@@ -97,14 +97,14 @@ export class Bootstrap {
   addPending({ regionId, peerId, state, stores, confVersion, dependsOn: dependency }: RegionMeta): void {
     const { regions, raftLog } = this.#host;
     const isWaiting = state === 'waiting';
-    const members = isWaiting ? [] : (this.#firstRegion(regionId)?.members ?? []);
+    const storeIds = isWaiting ? [] : (this.#firstRegion(regionId)?.storeIds ?? []);
     // The log may still have the entries of a replica that was removed from this store.
     if (isWaiting) raftLog.dropEntries(regionId);
     const persisted = stores.size === 0 ? undefined : peerIdsByStore(stores);
     const replica: PendingReplica = {
       regionId,
       peerId,
-      agreement: new BootstrapAgreement(regions.store.storeId, peerId, members, persisted),
+      agreement: new BootstrapAgreement(regions.store.storeId, peerId, storeIds, persisted),
       dependsOn: dependency,
       isWriting: false,
       problem: isWaiting ? WAITS_TO_BE_ADDED : '',

@@ -113,8 +113,8 @@ export class Hibernation {
     if (peer.isLeader || peer.requests.needsTicks) return;
     const nowMs = this.#host.env.clock.monotonicMs();
     if (peer.leader === 0) {
-      const isFromMember = [...peer.region.stores.values()].includes(fromStore);
-      if (isFromMember) peer.hibernateUntil(nowMs + TURN_MS_MAX, fromStore);
+      const isFromPeer = [...peer.region.stores.values()].includes(fromStore);
+      if (isFromPeer) peer.hibernateUntil(nowMs + TURN_MS_MAX, fromStore);
       return;
     }
     const isFromLeader = peer.term === payload.term && peer.storeOf(peer.leader) === fromStore;

@@ -3,8 +3,8 @@
  * created, or one that joined late.
  *
  * Such a store must not believe just any node, because a wrong address may lead to another cluster. It asks the other
- * members of its regions, and accepts only messages that name the random peer id of its own replica. If no member knows
- * an identity, the members of the first region agree on one (region/cluster-identity.ts).
+ * peers of its regions, and accepts only messages that name the random peer id of its own replica. If no peer knows
+ * an identity, the peers of the first region agree on one (region/cluster-identity.ts).
  */
 
 import type { Env, Timer } from '../../../base/env.js';
@@ -25,7 +25,7 @@ export class IdentitySearch {
   readonly #regions: Regions;
   readonly #cluster: ClusterState;
   readonly #transport: Transport;
-  /** The last proposal of each member of the first region, by peer id. */
+  /** The last proposal of each peer of the first region, by peer id. */
   readonly #proposals = new Map<number, number>();
   #timer: Timer | undefined = undefined;
   #isClosed = false;
@@ -39,7 +39,7 @@ export class IdentitySearch {
     this.#schedule();
   }
 
-  /** Returns false if the message does not come from a member of one of this store's regions. */
+  /** Returns false if the message does not come from a peer of one of this store's regions. */
   receive(fromStore: number, payload: IdentityMessage): boolean {
     const { regionId, from, to, identity, isDecided } = payload;
     const region = this.#regions.peers.get(regionId)?.region;

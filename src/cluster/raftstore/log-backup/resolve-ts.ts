@@ -90,11 +90,11 @@ function isResolved({ lost }: ResolveTsHost, leader: Peer, timestamp: number): b
 }
 
 function describe({ region, term, safePoint, requests, clock }: Peer): ResolvedRegion {
-  const { regionId, epochVersion, start, end, maxVersion, members } = region;
+  const { regionId, epochVersion, start, end, maxVersion, confState } = region;
   return {
     ...{ regionId, rangeVersion: epochVersion, term, start, end, maxVersion, safePoint },
-    voters: members.voters,
-    votersOutgoing: members.votersOutgoing,
+    voters: confState.voters,
+    votersOutgoing: confState.votersOutgoing,
     unordered: requests.refused,
     ownTimeMs: assignsOwnTimestamps(region) ? clock.nowMs() : 0,
   };

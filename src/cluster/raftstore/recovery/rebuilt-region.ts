@@ -97,7 +97,7 @@ export function rebuiltRegion(
     confVersion: epoch,
     stores: new Map([[peerId, storeId], ...others]),
     addresses: new Map([{ storeId, address }, ...learners].map((one) => [one.storeId, one.address])),
-    members: new ConfState(
+    confState: new ConfState(
       [peerId],
       [...others.keys()].sort((a, b) => a - b),
     ),

@@ -152,7 +152,7 @@ export class Recovery {
   }
 
   #reportOf(peer: Peer): ReplicaReport {
-    const { regionId, peerId, stores, members, appliedTerm, dependsOn } = peer.region;
+    const { regionId, peerId, stores, confState, appliedTerm, dependsOn } = peer.region;
     const { copies, merged } = this.#tailOf(peer).skipAll();
     const isServing = peer.isLeader && appliedTerm === peer.term && dependsOn === undefined;
     const running = isServing && peer.problem === '' ? 'leading' : 'running';
@@ -160,8 +160,8 @@ export class Recovery {
       ...{ regionId, peerId, term: peer.term, copies },
       state: this.#durable.has(peerId) ? 'frozen' : running,
       peers: [...stores].map(([id, storeId]) => ({ peerId: id, storeId })),
-      voters: members.voters,
-      outgoing: members.votersOutgoing,
+      voters: confState.voters,
+      outgoing: confState.votersOutgoing,
       related: merged.map((source) => source.regionId),
       isCorrupt: this.#host.db.corruptionIn(peer.region) !== undefined,
     };

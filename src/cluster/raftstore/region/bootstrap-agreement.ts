@@ -30,17 +30,17 @@ export class BootstrapAgreement {
   readonly storeId: number;
   readonly peerId: number;
   /** The store ids of the region's initial replicas. */
-  readonly #members: readonly number[];
+  readonly #storeIds: readonly number[];
   readonly #heard: Map<number, number>;
   /** The set that each store has reported as persisted, by store id. */
   readonly #reported = new Map<number, IdSet>();
   #persisted: IdSet | undefined = undefined;
 
-  /** `members` is empty if the region exists already. `persisted` is the set that was persisted before a restart. */
-  constructor(storeId: number, peerId: number, members: readonly number[], persisted: IdSet | undefined) {
+  /** `storeIds` is empty if the region exists already. `persisted` is the set that was persisted before a restart. */
+  constructor(storeId: number, peerId: number, storeIds: readonly number[], persisted: IdSet | undefined) {
     this.storeId = storeId;
     this.peerId = peerId;
-    this.#members = members;
+    this.#storeIds = storeIds;
     this.#heard = new Map([[storeId, peerId]]);
     if (persisted !== undefined) this.markPersisted(persisted);
   }
@@ -58,7 +58,7 @@ export class BootstrapAgreement {
 
   /** Records the peer id and the persisted set of another store. */
   receive(storeId: number, peerId: number, kept: IdSet | undefined): void {
-    if (!this.#members.includes(storeId) || storeId === this.storeId) return;
+    if (!this.#storeIds.includes(storeId) || storeId === this.storeId) return;
     this.#heard.set(storeId, peerId);
     if (kept !== undefined) this.#reported.set(storeId, kept);
   }
@@ -69,22 +69,22 @@ export class BootstrapAgreement {
    */
   get mustBeAdded(): boolean {
     const isExcluded = [...this.#reported.values()].some((ids) => !ids.has(this.storeId));
-    return isExcluded || this.#members.length === 0;
+    return isExcluded || this.#storeIds.length === 0;
   }
 
   /** The ids of the stores that have not been heard yet. */
   get missing(): readonly number[] {
-    return this.#members.filter((id) => !this.#heard.has(id));
+    return this.#storeIds.filter((id) => !this.#heard.has(id));
   }
 
   next(): BootstrapStep {
     if (this.mustBeAdded) return { kind: 'wait' };
     if (this.#persisted === undefined) {
-      const isFull = this.#members.every((id) => this.#heard.has(id));
+      const isFull = this.#storeIds.every((id) => this.#heard.has(id));
       return isFull ? { kind: 'keep', ids: new Map(this.#heard) } : this.#refusal();
     }
     const ids = this.#persisted;
-    const isAgreed = this.#members.every((id) => isSame(this.#reported.get(id), ids));
+    const isAgreed = this.#storeIds.every((id) => isSame(this.#reported.get(id), ids));
     return isAgreed ? { kind: 'start', ids } : this.#refusal();
   }
 
@@ -99,7 +99,7 @@ export class BootstrapAgreement {
       if (storeId === this.storeId || named === undefined || named === this.peerId) continue;
       const count = (counts.get(named) ?? 0) + 1;
       counts.set(named, count);
-      if (2 * count > this.#members.length || count === this.#members.length - 1) {
+      if (2 * count > this.#storeIds.length || count === this.#storeIds.length - 1) {
         return { kind: 'refused', otherId: named };
       }
     }

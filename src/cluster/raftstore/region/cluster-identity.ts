@@ -1,17 +1,17 @@
 /**
- * How the stores of a cluster arrive at one random identity. The members of the region that holds the first key decide,
+ * How the stores of a cluster arrive at one random identity. The peers of the region that holds the first key decide,
  * and all other nodes learn the result. Pure.
  *
  * A new cluster derives its identity from the random peer ids on which the first start of that region has agreed.
  *
- * A cluster that was created without an identity needs an agreement, because its members may have changed:
+ * A cluster that was created without an identity needs an agreement, because its peers may have changed:
  *
- *   1. A member that hears from all others that they have no proposal draws one.
- *   2. A member replaces its proposal with any smaller one that it hears. It stores a proposal before it sends it.
- *   3. A member that has heard its own proposal from all others takes it as the identity, and never sends another one.
+ *   1. A peer that hears from all others that they have no proposal draws one.
+ *   2. A peer replaces its proposal with any smaller one that it hears. It stores a proposal before it sends it.
+ *   3. A peer that has heard its own proposal from all others takes it as the identity, and never sends another one.
  *
- * Proposals only decrease. So if a member decides X, every other member has reached X, and can decide a smaller value
- * only after it has heard that value from the first member, which never sends it.
+ * Proposals only decrease. So if a peer decides X, every other peer has reached X, and can decide a smaller value
+ * only after it has heard that value from the first peer, which never sends it.
  */
 
 import { drawIdentity } from '../../../base/cluster-ids.js';
@@ -30,7 +30,7 @@ export type AgreementStep =
   | { readonly kind: 'propose' | 'decide'; readonly identity: number };
 
 /**
- * The next step of a member. `heard` has the last proposal of each other member: 0 if it has none, undefined if it was
+ * The next step of a peer. `heard` has the last proposal of each other peer: 0 if it has none, undefined if it was
  * silent.
  */
 export function nextAgreementStep(

@@ -58,11 +58,11 @@ function decodeContext(context: Uint8Array): ChangeContext | undefined {
 }
 
 /**
- * Returns the metadata after a change. `members` is the core's new configuration. @throws RaftError if the store of a
+ * Returns the metadata after a change. `confState` is the core's new configuration. @throws RaftError if the store of a
  * peer is unknown
  */
-export function applyConfChange(region: RegionMeta, change: AnyConfChange, members: ConfState): RegionMeta {
-  const { voters, learners, votersOutgoing, learnersNext } = members;
+export function applyConfChange(region: RegionMeta, change: AnyConfChange, confState: ConfState): RegionMeta {
+  const { voters, learners, votersOutgoing, learnersNext } = confState;
   const ids = new Set([...voters, ...learners, ...votersOutgoing, ...learnersNext]);
   const { places, leaving } = decodeContext(change.context) ?? { places: [], ...region };
   const stores = new Map<number, number>();
@@ -84,9 +84,9 @@ export function applyConfChange(region: RegionMeta, change: AnyConfChange, membe
     state,
     stores,
     addresses,
-    members,
+    confState,
     confVersion,
-    leaving: stillLeaving(leaving, members, ids),
+    leaving: stillLeaving(leaving, confState, ids),
   };
 }
 

@@ -5,11 +5,11 @@ import type { UserRange } from '../../../base/key-range.js';
 export interface InitialRegion extends UserRange {
   readonly regionId: number;
   /** The store ids of its replicas. */
-  readonly members: readonly number[];
+  readonly storeIds: readonly number[];
 }
 
-export function wholeRegion(members: readonly number[]): InitialRegion {
-  return { regionId: WHOLE_REGION, start: undefined, end: undefined, members };
+export function wholeRegion(storeIds: readonly number[]): InitialRegion {
+  return { regionId: WHOLE_REGION, start: undefined, end: undefined, storeIds };
 }
 
 /**
@@ -17,6 +17,6 @@ export function wholeRegion(members: readonly number[]): InitialRegion {
  * added to it.
  */
 export function regionsOfStore(regions: readonly InitialRegion[], storeId: number): number[] {
-  const own = regions.filter(({ members }) => members.includes(storeId));
+  const own = regions.filter(({ storeIds }) => storeIds.includes(storeId));
   return (own.length > 0 ? own : regions.slice(0, 1)).map(({ regionId }) => regionId);
 }

@@ -69,8 +69,8 @@ export function mergeRefusal(source: RegionMeta, target: RegionMeta): string {
   if (!isAdjacent(source, target) && !isAdjacent(target, source)) {
     return `region ${into} is not adjacent to region ${from}`;
   }
-  for (const { regionId, members, leaving } of [source, target]) {
-    const { learners, votersOutgoing } = members;
+  for (const { regionId, confState, leaving } of [source, target]) {
+    const { learners, votersOutgoing } = confState;
     if (learners.length + votersOutgoing.length + leaving.size > 0) {
       return `the members of region ${regionId} are being changed`;
     }

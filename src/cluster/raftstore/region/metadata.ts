@@ -96,7 +96,7 @@ export interface RegionMeta extends UserRange, RegionEpoch {
    * The addresses of the peers' stores by store id, as far as the leader knew them at the last configuration change.
    */
   readonly addresses: ReadonlyMap<number, string>;
-  readonly members: ConfState;
+  readonly confState: ConfState;
   /**
    * The peers that are being removed. Each maps to the peer that replaces it once that one can vote, or to itself if
    * there is none.
@@ -153,12 +153,12 @@ export function encodeRegionMeta(region: RegionMeta): Uint8Array {
     writer.varint(storeId);
     writer.text(region.addresses.get(storeId) ?? '');
   }
-  const { members } = region;
-  for (const ids of [members.voters, members.learners, members.votersOutgoing, members.learnersNext]) {
+  const { confState } = region;
+  for (const ids of [confState.voters, confState.learners, confState.votersOutgoing, confState.learnersNext]) {
     writer.varint(ids.length);
     for (const id of ids) writer.varint(id);
   }
-  writer.u8(members.autoLeave ? 1 : 0);
+  writer.u8(confState.autoLeave ? 1 : 0);
   writer.varint(region.applied);
   writer.varint(region.appliedTerm);
   writer.varint(region.origin);
@@ -231,7 +231,7 @@ export function decodeRegionMeta(bytes: Uint8Array, file: string): RegionMeta {
     if (address !== '') addresses.set(storeId, address);
   }
   const lists = [readIds(reader), readIds(reader), readIds(reader), readIds(reader)] as const;
-  const members = new ConfState(...lists, reader.u8() === 1);
+  const confState = new ConfState(...lists, reader.u8() === 1);
   const region = {
     regionId,
     peerId,
@@ -241,7 +241,7 @@ export function decodeRegionMeta(bytes: Uint8Array, file: string): RegionMeta {
     confVersion,
     stores,
     addresses,
-    members,
+    confState,
     applied: reader.read(),
     appliedTerm: reader.read(),
     origin: reader.read(),
@@ -287,6 +287,6 @@ function readIds(reader: ByteReader): number[] {
  * The store ids of the voters. In a joint configuration these are the incoming voters, a majority of which the leader
  * also needs.
  */
-export function voterStores({ members, stores }: RegionMeta): number[] {
-  return [...new Set(members.voters.map((peerId) => stores.get(peerId) ?? 0))];
+export function voterStores({ confState, stores }: RegionMeta): number[] {
+  return [...new Set(confState.voters.map((peerId) => stores.get(peerId) ?? 0))];
 }

@@ -40,7 +40,7 @@ export function applySplit(
     stores.set(next, storeId);
   }
   const idsOf = (ids: readonly number[]): number[] => ids.map((id) => newIds.get(id) as number).sort((a, b) => a - b);
-  const { voters, learners, votersOutgoing } = region.members;
+  const { voters, learners, votersOutgoing } = region.confState;
   if (votersOutgoing.length > 0) return undefined;
   const created: RegionMeta = {
     ...region,
@@ -50,7 +50,7 @@ export function applySplit(
     epochVersion,
     confVersion: FIRST_CONF_VERSION,
     stores,
-    members: new ConfState(idsOf(voters), idsOf(learners)),
+    confState: new ConfState(idsOf(voters), idsOf(learners)),
     leaving: new Map(),
     applied: 1,
     appliedTerm: 1,

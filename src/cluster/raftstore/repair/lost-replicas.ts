@@ -3,7 +3,7 @@
  * `nokv stores rejoin`. The leader of each region does this, with or without PD, by one rule that keeps no history:
  *
  * 1. If a follower does not answer, or its store has restarted, the leader reads the status of that store.
- * 2. A store makes a peer id durable before anyone else learns it. So a member whose peer id is not in the status is
+ * 2. A store makes a peer id durable before anyone else learns it. So a peer whose id is not in the status is
  *    lost for good.
  * 3. The leader has the store draw a new peer id (`join`), and reports both ids to admin/conf-change.ts. There the lost
  *    voter is demoted, and the resulting learner is exchanged for the new replica, which is promoted like any other
@@ -24,7 +24,7 @@ const REPAIRS_MAX = 16;
  */
 const PAUSE_ROUNDS_MAX = 8;
 
-/** A member on another store, and its leader on this store. */
+/** A peer on another store, and its leader on this store. */
 interface Follower {
   readonly leader: Peer;
   readonly peerId: number;
@@ -103,7 +103,7 @@ export class LostReplicas {
   }
 
   /**
-   * `followers` were members before the status was requested, so their store had drawn their peer ids by then. Never
+   * `followers` were peers before the status was requested, so their store had drawn their peer ids by then. Never
    * rejects.
    */
   async #check(storeId: number, watched: WatchedStore, followers: readonly Follower[]): Promise<void> {
@@ -138,7 +138,7 @@ export class LostReplicas {
     const { regionId } = leader;
     const { clusterId } = regions.store;
     const status = await call(storeId, { kind: 'join', clusterId }, regionId);
-    if (leader.region.members.voters.includes(peerId)) {
+    if (leader.region.confState.voters.includes(peerId)) {
       env.log.write('warn', 'replacing a lost replica', { region: regionId, store: storeId });
     }
     return { regionId, peerId, replacement: peerIdIn(status, regionId) };
@@ -176,7 +176,7 @@ const peerIdIn = (status: NodeStatus | undefined, regionId: number): number =>
  * up the limit.
  */
 function nextToRepair(followers: readonly Follower[], lost: readonly Follower[]): readonly Follower[] {
-  const isLearner = ({ leader, peerId }: Follower): boolean => leader.region.members.learners.includes(peerId);
+  const isLearner = ({ leader, peerId }: Follower): boolean => leader.region.confState.learners.includes(peerId);
   const demoted = lost.filter(isLearner);
   const catchingUp = followers.filter(isLearner).length - demoted.length;
   const ordered = [...demoted, ...lost.filter((one) => !isLearner(one))];

@@ -4,8 +4,8 @@
  * The replica would then hold back garbage collection, and block every snapshot that overlaps it.
  *
  * The proof needs no history. A split leaves the first key with the region, and a merge commits only when all replicas
- * of both regions are ready for it. So a replica that is still a member always knows the first key of its region. If
- * another region has that key at a later epoch version, the replica is no longer a member of anything.
+ * of both regions are ready for it. So a replica that is still a peer always knows the first key of its region. If
+ * another region has that key at a later epoch version, the replica no longer belongs to any region.
  */
 
 import { containsKey, FIRST_KEY } from '../../../base/key-range.js';

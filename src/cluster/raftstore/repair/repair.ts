@@ -251,14 +251,14 @@ export class Repair {
    */
   #hasSuccessor(leader: Peer): boolean {
     const { fitness } = this.#host.regions;
-    const { members, peerId, regionId } = leader.region;
-    return members.voters.some((id) => id !== peerId && !fitness.isReplicaUnfit(leader.storeOf(id), regionId));
+    const { confState, peerId, regionId } = leader.region;
+    return confState.voters.some((id) => id !== peerId && !fitness.isReplicaUnfit(leader.storeOf(id), regionId));
   }
 
   /** Returns why no snapshot can replace the unreadable rows in these ranges, or '' if one may. */
   #obstacleTo(lost: readonly EncodedRange[]): string {
     const alone = this.#livePeers().find(({ region }) => {
-      if (region.members.voters.some((id) => id !== region.peerId)) return false;
+      if (region.confState.voters.some((id) => id !== region.peerId)) return false;
       return lost.some((range) => rangesMeet(range, encodedRangeOf(region)));
     });
     return alone === undefined ? '' : `region ${alone.regionId} has no other voter`;

@@ -271,9 +271,9 @@ export class SnapshotReceiver {
 
   #mustHaveRoom({ peer, region, bytes }: Incoming, chunkBytes: number): void {
     const { space } = this.#host;
-    // The snapshot has the current members, and the peer has the range whose data will be replaced.
-    const { members, stores } = region;
-    if (space.takesSnapshot({ ...peer.region, members, stores }, bytes, chunkBytes)) return;
+    // The snapshot has the current configuration, and the peer has the range whose data will be replaced.
+    const { confState, stores } = region;
+    if (space.takesSnapshot({ ...peer.region, confState, stores }, bytes, chunkBytes)) return;
     const message = `Cannot receive the snapshot, because it would use the reserve: ${space.description}`;
     throw new NokvError('NOKV_NO_SPACE', message, { retryable: true });
   }

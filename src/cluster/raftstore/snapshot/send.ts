@@ -121,7 +121,7 @@ export class SnapshotSender {
     // A learner waits until the leader has recorded the floor. Any other peer gets the floor in the ticket, because the
     // leader may need that peer to commit the entry. That includes an outgoing voter of a joint configuration.
     const { floor } = this.#host.regions;
-    if (floor.isAbove(peer.region) && peer.region.members.learners.includes(to)) {
+    if (floor.isAbove(peer.region) && peer.region.confState.learners.includes(to)) {
       this.#host.regions.schedule(peer);
       return;
     }
@@ -154,7 +154,7 @@ export class SnapshotSender {
     return new Snapshot(
       region.applied,
       region.appliedTerm,
-      region.members,
+      region.confState,
       encodeTicket({ ticket, region, floor: floor.unrecordedBy(region) }),
     );
   }

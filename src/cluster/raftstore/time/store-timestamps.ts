@@ -36,7 +36,7 @@ const REPORT_MS_MIN = 200;
 /** A store that has had no timestamp for this long requests one, whether or not PD accepts its reports. */
 const PROBE_MS = 1_200;
 /**
- * The interval after the leaders or their members have changed. PD waits for that report before it starts further
+ * The interval after the leaders or their peers have changed. PD waits for that report before it starts further
  * operators.
  */
 const CHANGED_REPORT_MS = 90;

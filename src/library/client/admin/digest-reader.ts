@@ -67,8 +67,8 @@ function noLeader(key: Uint8Array | undefined, regionId: number | undefined): No
   });
 }
 
-const hasMemberOn = ({ members }: RegionStatus, storeId: number): boolean =>
-  members.some((member) => member.storeId === storeId);
+const hasPeerOn = ({ members }: RegionStatus, storeId: number): boolean =>
+  members.some((peer) => peer.storeId === storeId);
 
 /** Takes snapshots from leaders, and reads digest pages from replicas. */
 export class DigestReader {
@@ -149,7 +149,7 @@ export class DigestReader {
   #probeNewStores({ stores }: NodeStatus, regions: readonly RegionStatus[]): Promise<void> {
     const added = stores
       .filter(({ address }) => !this.#reachable.has(address) && !this.#silent.has(address))
-      .filter(({ storeId }) => regions.some((region) => hasMemberOn(region, storeId)));
+      .filter(({ storeId }) => regions.some((region) => hasPeerOn(region, storeId)));
     return this.#probe(added.map(({ address }) => address));
   }
 
@@ -166,16 +166,16 @@ export class DigestReader {
   }
 
   /**
-   * Checks that a replica which has failed is still a member of its region, by statuses that are younger than `ageMs`.
+   * Checks that a replica which has failed is still a peer of its region, by statuses that are younger than `ageMs`.
    * Only a later epoch at the leader proves the contrary. @throws NokvError NOKV_EPOCH
    */
-  async #mustBeMember(storeId: number, region: RegionStatus, ageMs: number): Promise<void> {
+  async #mustBePeer(storeId: number, region: RegionStatus, ageMs: number): Promise<void> {
     if (this.#cluster === undefined || this.#clock.monotonicMs() - this.#clusterMs >= ageMs) {
       this.#cluster = await this.#clusterStatus();
     }
     const now = this.#cluster.leaderOfKey(region.start)?.status;
     if (now === undefined || now.rangeVersion < region.rangeVersion) return;
-    const hasLeft = now.memberVersion > region.memberVersion && !hasMemberOn(now, storeId);
+    const hasLeft = now.memberVersion > region.memberVersion && !hasPeerOn(now, storeId);
     if (hasLeft || now.rangeVersion > region.rangeVersion) throw regionChanged();
   }
 
@@ -205,11 +205,11 @@ export class DigestReader {
       if (response?.result?.kind === 'digest') return response.result;
       if (response?.outcome === 'done' || response?.failure?.isRetryable === false) break;
       if (poller.isOver) break;
-      await this.#mustBeMember(storeId, region, STATUS_AGE_MS_MAX);
+      await this.#mustBePeer(storeId, region, STATUS_AGE_MS_MAX);
     }
     const { code, message, hint } = response?.failure ?? NO_ANSWER;
     // A store that has never answered fails in each of its regions at once, so those regions share the statuses.
-    await this.#mustBeMember(storeId, region, this.#reachable.has(node) ? 0 : STATUS_AGE_MS_MAX);
+    await this.#mustBePeer(storeId, region, this.#reachable.has(node) ? 0 : STATUS_AGE_MS_MAX);
     throw new NokvError(code, message, { hint });
   }
 

@@ -46,9 +46,9 @@ export function replicaHealthOf(
 ): readonly ReplicaHealth[] {
   const applied = Math.max(...replicas.map(({ status }) => status.applied));
   const members = [...best.status.members].sort((a, b) => a.storeId - b.storeId);
-  return members.map((member) => {
-    const { storeId, role } = member;
-    const own = replicas.find((replica) => isPeerOf(replica, member));
+  return members.map((peer) => {
+    const { storeId, role } = peer;
+    const own = replicas.find((replica) => isPeerOf(replica, peer));
     return {
       storeId,
       address: addresses.get(storeId) ?? '',
@@ -61,8 +61,8 @@ export function replicaHealthOf(
 }
 
 /** An uninitialized or removed peer on the same store is not the peer that the configuration names. */
-const isPeerOf = ({ storeId, status }: ObservedReplica, member: Member): boolean =>
-  storeId === member.storeId && status.role !== 'waiting' && status.role !== 'removed';
+const isPeerOf = ({ storeId, status }: ObservedReplica, peer: Member): boolean =>
+  storeId === peer.storeId && status.role !== 'waiting' && status.role !== 'removed';
 
 const conditionIfMissing = (storeId: number, answering: ReadonlySet<number>): ReplicaCondition =>
   answering.has(storeId) ? 'absent' : 'silent';

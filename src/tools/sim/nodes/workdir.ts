@@ -178,7 +178,7 @@ function replicaOf(
     rows.push(`${key}@${versions.get(key)}=${decodeValue(value) ?? ''}`);
   });
   snapshot.close();
-  const { voters, learners } = row.members;
+  const { voters, learners } = row.confState;
   const members = `members ${voters.join()} learners ${learners.join()}`;
   const content = `${members} ${rows.join(' ')}${[...locked.values()].join('')}`;
   const { regionId, applied, nowMs } = row;

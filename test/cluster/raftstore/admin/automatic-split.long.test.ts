@@ -91,8 +91,8 @@ it.each([
 async function clusterWithLargeRegion(): Promise<SimulatedCluster> {
   const cut = Buffer.from('x');
   const regions = [
-    { regionId: 1, start: undefined, end: cut, members: [1, 2, 3] },
-    { regionId: 2, start: cut, end: undefined, members: [4] },
+    { regionId: 1, start: undefined, end: cut, storeIds: [1, 2, 3] },
+    { regionId: 2, start: cut, end: undefined, storeIds: [4] },
   ];
   const world = new SimulatedCluster({
     seed: 5,

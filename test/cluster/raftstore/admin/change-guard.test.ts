@@ -48,7 +48,7 @@ class Scene {
   }
 
   get voters(): number[] {
-    return this.row.members.voters.map((id) => this.row.stores.get(id) ?? 0);
+    return this.row.confState.voters.map((id) => this.row.stores.get(id) ?? 0);
   }
 
   peerIdOn(storeId: number): number {

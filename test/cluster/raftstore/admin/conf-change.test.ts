@@ -1,7 +1,7 @@
 /** Tests how a leader rejects a configuration change that cannot succeed. */
 
 import { describe, expect, it } from 'vitest';
-import { memberChangeOf } from '../../../../src/cluster/raftstore/admin/conf-change.js';
+import { peerChangeOf } from '../../../../src/cluster/raftstore/admin/conf-change.js';
 import { NONE_REFUSED, type RegionMeta } from '../../../../src/cluster/raftstore/region/metadata.js';
 import { ConfState } from '../../../../src/raft/core/index.js';
 
@@ -15,7 +15,7 @@ const rowOf = (stores: ReadonlyMap<number, number>): RegionMeta => ({
   confVersion: 2,
   stores,
   addresses: new Map(),
-  members: new ConfState([...stores.keys()]),
+  confState: new ConfState([...stores.keys()]),
   leaving: new Map(),
   applied: 1,
   appliedTerm: 1,
@@ -39,7 +39,7 @@ const removed = { kind: 'members', isAdded: false, storeId: 1, peerId: 0, addres
 describe('a leader', () => {
   it('adds no replica if the address of either store is unreachable for the other', () => {
     const alone = rowOf(new Map([[101, 1]]));
-    const refused = (...addresses: string[]) => memberChangeOf(alone, added, knownAt(...addresses));
+    const refused = (...addresses: string[]) => peerChangeOf(alone, added, knownAt(...addresses));
     expect(refused('0.0.0.0:1', '10.0.0.2:1')).toMatch(/^other stores cannot connect to 0.0.0.0:1; .* store 1 /);
     expect(refused('10.0.0.1:1', '[::]:1')).toMatch(/^other stores cannot connect to \[::\]:1; .* store 2 /);
     expect(refused('10.0.0.1:1', '10.0.0.2:1')).toBeTypeOf('object');
@@ -52,8 +52,8 @@ describe('a leader', () => {
         [202, 2],
       ]),
     );
-    expect(memberChangeOf(both, removed, knownAt())).toContain('transfer-leader --region 1 --store 2');
+    expect(peerChangeOf(both, removed, knownAt())).toContain('transfer-leader --region 1 --store 2');
     const alone = rowOf(new Map([[101, 1]]));
-    expect(memberChangeOf(alone, removed, knownAt())).toBe('store 1 is the only member');
+    expect(peerChangeOf(alone, removed, knownAt())).toBe('store 1 is the only member');
   });
 });

@@ -13,7 +13,7 @@ import { addressOf, IDS, putCall, startGroup, type StoreGroup } from '../store-g
 
 const votersOf = (group: StoreGroup): number => {
   const [peer] = [...(group.leader()?.store.peers ?? [])];
-  return peer?.region.members.voters.length ?? 0;
+  return peer?.region.confState.voters.length ?? 0;
 };
 
 type Change = Pick<ChangePeerCall, 'isAdded' | 'storeId' | 'peerId' | 'replaces'>;
@@ -267,7 +267,7 @@ describe('the replicas of a region', () => {
       await change(group, wanted, addressOf(4));
       const rowOf = (): RegionMeta | undefined =>
         [...(group.leader()?.store.peers ?? [])].find((peer) => peer.regionId === 1)?.region;
-      const isJoint = (): boolean => (rowOf()?.members.votersOutgoing.length ?? 0) > 0;
+      const isJoint = (): boolean => (rowOf()?.confState.votersOutgoing.length ?? 0) > 0;
       // No other peer learns that the joint configuration may end.
       group.isLost = isJoint;
       await group.until(isJoint);
@@ -276,7 +276,7 @@ describe('the replicas of a region', () => {
       group.kill(now, seed);
       group.isLost = () => false;
       await (now === 4 ? group.join(4) : group.start(now));
-      await group.until(() => rowOf()?.stores.size === 3 && rowOf()?.members.learners.length === 0);
+      await group.until(() => rowOf()?.stores.size === 3 && rowOf()?.confState.learners.length === 0);
       const members = [...(rowOf()?.stores.values() ?? [])].sort();
       expect(members).toEqual([...IDS, 4].filter((id) => id !== leaves));
       expect(rowOf()?.leaving.size).toBe(0);

@@ -102,7 +102,7 @@ describe('a region that splits', () => {
     const peerId = regions.find(({ regionId }) => regionId === 1)?.peerId ?? 0;
     const added = { kind: 'members', isAdded: true, storeId: 4, peerId } as const;
     await ask(leaderId(), { ...added, address: addressOf(4) });
-    const isVoter = ({ region: row }: Peer): boolean => row.members.voters.includes(peerId);
+    const isVoter = ({ region: row }: Peer): boolean => row.confState.voters.includes(peerId);
     await two.group.until(() => [...(two.group.leader(1)?.store.peers ?? [])].some(isVoter));
     await ask(leaderId(), { kind: 'lead', storeId: 4 });
     await two.group.until(() => leaderId() === 4);

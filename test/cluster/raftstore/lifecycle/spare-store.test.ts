@@ -2,11 +2,11 @@ import { expect, it } from 'vitest';
 import { StoreGroup } from '../store-group.js';
 
 it('a store that has none of the initial regions waits to be added, also after a restart', async () => {
-  const region = { regionId: 1, start: undefined, end: undefined, members: [1, 2] };
+  const region = { regionId: 1, start: undefined, end: undefined, storeIds: [1, 2] };
   await using group = new StoreGroup(1, { regions: [region] });
   await group.start(3, true);
   // The store receives the peers' bootstrap messages before they have agreed.
-  for (const storeId of region.members) {
+  for (const storeId of region.storeIds) {
     const payload = {
       regionId: 1,
       storeId,

@@ -15,7 +15,7 @@ const regionOf = (regionId: number, start: string, end: string): RegionMeta =>
     regionId,
     start: key(start),
     end: key(end),
-    members: [1],
+    storeIds: [1],
   });
 
 const SOURCE = {

@@ -20,7 +20,7 @@ describe('splitting the metadata of a region', () => {
     const region = metaOf(1, 'c', 'm', {
       ...bounds,
       origin: 15,
-      members: new ConfState([11, 12], [13]),
+      confState: new ConfState([11, 12], [13]),
       merged: [{ regionId: 5, version: 3 }],
     });
     expect(applySplit(region, SPLIT)).toEqual({
@@ -29,7 +29,7 @@ describe('splitting the metadata of a region', () => {
         ...bounds,
         epochVersion: 5,
         confVersion: 2,
-        members: new ConfState([91, 92], [93]),
+        confState: new ConfState([91, 92], [93]),
         applied: 1,
         appliedTerm: 1,
         keepFrom: 0,
@@ -49,6 +49,6 @@ describe('splitting the metadata of a region', () => {
 
   it('has no effect without a peer for every store, or in a joint configuration', () => {
     expect(applySplit(metaOf(1, '', 'm'), { ...SPLIT, peers: new Map([...peers].slice(1)) })).toBeUndefined();
-    expect(applySplit(metaOf(1, '', 'm', { members: new ConfState([11, 12], [], [11, 13]) }), SPLIT)).toBeUndefined();
+    expect(applySplit(metaOf(1, '', 'm', { confState: new ConfState([11, 12], [], [11, 13]) }), SPLIT)).toBeUndefined();
   });
 });

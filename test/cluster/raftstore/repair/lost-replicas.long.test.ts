@@ -84,7 +84,7 @@ describe('a lost disk', () => {
     const five = [1, 2, 3, 4, 5];
     const world = await new RepairWorld({ stores: five, regions: regionsCutAt([], five) }).start();
     await world.loseDisk(5);
-    await world.until(() => world.peer(1)?.region.members.learners.length === 1, REPAIR_MS);
+    await world.until(() => world.peer(1)?.region.confState.learners.length === 1, REPAIR_MS);
     world.kill(1);
     await world.restart(1);
     await world.until(() => world.isWhole(five), REPAIR_MS);
@@ -98,7 +98,7 @@ describe('a lost disk', () => {
     await world.loseDisk(3);
     let most = 0;
     await world.until(() => {
-      const learning = regions.filter(({ regionId }) => world.peer(1, regionId)?.region.members.learners.length);
+      const learning = regions.filter(({ regionId }) => world.peer(1, regionId)?.region.confState.learners.length);
       most = Math.max(most, learning.length);
       return regions.every(({ regionId }) => world.isWhole(ALL, regionId));
     }, 6 * REPAIR_MS);
@@ -120,7 +120,7 @@ describe('a lost disk', () => {
       replaces: 3,
     } as const;
     await world.run((admin) => admin.call('status', world.address(1), move, { regionId: 1 }));
-    await world.until(() => world.leaderPeer()?.region.members.learners.includes(peerId) === true);
+    await world.until(() => world.leaderPeer()?.region.confState.learners.includes(peerId) === true);
     await world.loseDisk(4);
     await world.until(() => world.isWhole([1, 2, 4]), REPAIR_MS);
   });
@@ -139,7 +139,7 @@ describe('a rebuilt PD', () => {
 describe('a replica of a region that was merged away', () => {
   it('is dropped although no store remembers the merge, and no longer blocks a snapshot', async () => {
     const cuts = Array.from({ length: MERGED_MAX + 1 }, (_, i) => `k${10 + i}`);
-    const regions = regionsCutAt(cuts, [1]).map((one) => (one.regionId === 2 ? { ...one, members: ALL } : one));
+    const regions = regionsCutAt(cuts, [1]).map((one) => (one.regionId === 2 ? { ...one, storeIds: ALL } : one));
     const world = await new RepairWorld({ pdSize: 1, regions }).start();
     world.kill(3);
     for (const store of [3, 2]) await world.run((admin) => admin.removePeer({ region: 2, store, wait: REPAIR_MS }));

@@ -16,7 +16,7 @@ const peerOn = (group: StoreGroup, storeId: number): Peer | undefined =>
 const leaderOf = (group: StoreGroup): number => group.leader()?.store.options.storeId ?? 0;
 const countOf = (group: StoreGroup, storeId: number, event: string): number =>
   (group.logs.get(storeId)?.lines ?? []).filter((line) => line.event === event).length;
-const isVoter = (group: StoreGroup): boolean => peerOn(group, NEW)?.region.members.voters.length === 4;
+const isVoter = (group: StoreGroup): boolean => peerOn(group, NEW)?.region.confState.voters.length === 4;
 
 /** Starts a region with `kib` KiB of incompressible data, and a store without replicas. */
 async function filled(kib: number, options: GroupOptions = {}): Promise<StoreGroup> {

@@ -138,7 +138,7 @@ describe('a leader that cannot record the floor without a follower', () => {
     // Store 4 replaces store 3. Store 2 dies before it gets the entry that leaves the joint configuration.
     await group.join(4);
     const peerId = await two.join(4, 1);
-    const isJoint = (): boolean => two.peerOn(1, 1)!.region.members.votersOutgoing.length > 0;
+    const isJoint = (): boolean => two.peerOn(1, 1)!.region.confState.votersOutgoing.length > 0;
     group.isLost = (note) => isAppend(note) && isJoint();
     const address = addressOf(4);
     await group.do({ kind: 'members', isAdded: true, storeId: 4, peerId, address, replaces: 3 });

@@ -9,8 +9,8 @@ import { freePort } from '../../../support/ports.js';
 
 const middle = new TextEncoder().encode('m');
 const regions = [
-  { regionId: 1, start: undefined, end: middle, members: [1, 2, 3] },
-  { regionId: 7, start: middle, end: undefined, members: [1, 2] },
+  { regionId: 1, start: undefined, end: middle, storeIds: [1, 2, 3] },
+  { regionId: 7, start: middle, end: undefined, storeIds: [1, 2] },
 ];
 const stores = new LoopbackStores(suiteDirectory());
 

@@ -19,7 +19,7 @@ async function started(cuts = ['n'], options: ConnectOptions = {}) {
     regionId: i + 1,
     start: start === undefined ? undefined : Buffer.from(start),
     end: cuts[i] === undefined ? undefined : Buffer.from(cuts[i]),
-    members: [i === cuts.length ? 2 : 1],
+    storeIds: [i === cuts.length ? 2 : 1],
   }));
   const world = await startCluster({ stores: [1, 2], regions });
   const writer = await world.connect();

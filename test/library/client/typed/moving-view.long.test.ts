@@ -179,8 +179,8 @@ describe('a view whose snapshot is refused', () => {
 
 it('moves a view whose timestamp a region refuses because it has lost PD', async () => {
   const regions = [
-    { regionId: 1, start: undefined, end: utf8('n'), members: [1] },
-    { regionId: 2, start: utf8('n'), end: undefined, members: [2] },
+    { regionId: 1, start: undefined, end: utf8('n'), storeIds: [1] },
+    { regionId: 2, start: utf8('n'), end: undefined, storeIds: [2] },
   ];
   const world = await startCluster({ stores: [1, 2], regions });
   const db = await world.connect();

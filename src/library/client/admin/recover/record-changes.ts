@@ -16,7 +16,7 @@ export async function banStores(
 ): Promise<void> {
   const identity = Number.parseInt(plan.identity, 16);
   if (lacksIdentity) {
-    // The identity precedes the ban, after which the first region drops its lost members and could agree on another
+    // The identity precedes the ban, after which the first region drops its lost peers and could agree on another
     // one. The stores get it one by one, so that the first store decides between two operators with different plans.
     for (const store of stores) await sendStep(session, store, { step: 'identify', identity });
   }
