@@ -2,12 +2,12 @@
  * The context of one call of a client. Every layer passes it on, from the order of writes down to the connection, so a
  * call has one deadline, one age, one request id and one record of whether it may have taken effect.
  *
- *   State       The call waits for                     In                     Next state
- *   ordered     earlier writes of its keys             write/write-order.ts   running, settled
- *   running     routes, a timestamp or its own steps   any layer              any state
- *   queued      room to send to its region             send-queues.ts         sent, backoff, running
- *   sent        the response to a request              call-queue.ts          sent, queued, backoff, running
- *   backoff     the time of a retry, or a connection   call-queue.ts, `wait`  sent, queued, backoff, running
+ *   State       The call waits for                     In                         Next state
+ *   ordered     earlier writes of its keys             write/write-order.ts       running, settled
+ *   running     routes, a timestamp or its own steps   any layer                  any state
+ *   queued      room to send to its region             send-queues.ts             sent, backoff, running
+ *   sent        the response to a request              call-queue.ts              sent, queued, backoff, running
+ *   backoff     the time of a retry, or a connection   call-queue.ts, `wait`      sent, queued, backoff, running
  *   contending  a grant in the leaders' queues         write/contended-writes.ts  running
  *   settled     nothing: its caller has the result     write/write-order.ts
  *
