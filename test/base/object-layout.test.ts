@@ -43,7 +43,7 @@ it('scans and transactions keep a fast layout if a full collection follows each 
     db.scan().close();
     using iterator = db.iterator();
     iterator.last();
-    using transaction = db.begin();
+    using transaction = db.engine.begin();
     transaction.put('c', 'd');
     transaction.scan({ reverse: true }).close();
     note(transaction);

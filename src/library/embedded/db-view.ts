@@ -27,7 +27,6 @@ import { mustBePlain, notACollection } from '../indexes/format/layout.js';
 import type { IndexHost } from '../indexes/host.js';
 import type { LockHost } from '../locks/host.js';
 import type { LiveHost } from '../queries/feeds.js';
-import type { BackendDb } from './backend-db.js';
 import { EMBEDDED_BACKEND } from './embedded-backend.js';
 import { indexHostOf } from './index-host.js';
 import { lockHostOf } from './lock-host.js';
@@ -36,11 +35,12 @@ import { conditionsOf } from './record-store.js';
 import { rootHostOf } from './root-host.js';
 import { DecodedIterator } from './row-cursors.js';
 import { ByteTransaction, type Place, DbTransactionView } from './transaction.js';
+import type { ViewedDb } from './viewed-db.js';
 
 type Version = Omit<KeyVersion, 'value'> & { readonly value: unknown };
 
-export class DbView extends HandleView<BackendDb, Transaction> implements Place {
-  constructor(rows: BackendDb, format: RowFormat) {
+export class DbView extends HandleView<ViewedDb, Transaction> implements Place {
+  constructor(rows: ViewedDb, format: RowFormat) {
     super(rows, format, EMBEDDED_BACKEND);
   }
 
@@ -155,7 +155,7 @@ export class DbView extends HandleView<BackendDb, Transaction> implements Place 
 class CollectionView extends DbView {
   readonly name: string;
 
-  constructor(rows: BackendDb, format: RowFormat, name: string) {
+  constructor(rows: ViewedDb, format: RowFormat, name: string) {
     super(rows, format);
     this.name = name;
   }

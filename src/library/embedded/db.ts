@@ -20,6 +20,8 @@ import type { BackendDb } from './backend-db.js';
 import { DbView } from './db-view.js';
 
 export class OpenDb extends DbView {
+  declare protected readonly rows: BackendDb;
+
   constructor(engine: BackendDb, format: RowFormat) {
     super(engine, engine.encodingGuards.guarded(format));
   }

@@ -11,17 +11,17 @@ import { EmbeddedIndexScan } from '../indexes/embedded/embedded-scan.js';
 import { EmbeddedWrites } from '../indexes/embedded/embedded-writes.js';
 import { pinReads } from '../indexes/embedded/pinned-reads.js';
 import type { ByteStore, ByteTransaction, DecodedReads, IndexHost, PlainView } from '../indexes/host.js';
-import type { BackendDb } from './backend-db.js';
 import { DirectIndexReads, ReusedEntry } from './direct-rows.js';
 import { LoneTransaction } from './lone-transaction.js';
 import { ScanSource } from './scan-source.js';
 import type { Place } from './transaction.js';
+import type { ViewedDb } from './viewed-db.js';
 
 /** Every transaction of the API has these methods, because a BackendDb begins those of transaction.ts. */
 type HostTransaction = ByteTransaction & { in(place: unknown): DecodedReads };
 
 /** `prefix` is that of a collection. `viewOf` returns a plain collection of `db`. */
-export function indexHostOf(db: BackendDb, prefix: Uint8Array, viewOf: (format: RowFormat) => Place): IndexHost {
+export function indexHostOf(db: ViewedDb, prefix: Uint8Array, viewOf: (format: RowFormat) => Place): IndexHost {
   const bytes = viewOf(BYTE_ROWS) as unknown as Pick<ByteStore, 'count'>;
   // The backend has no `count`, so it comes from a view.
   const store = {

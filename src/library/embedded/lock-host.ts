@@ -4,11 +4,11 @@ import { writeRenewal } from '../../engine/atomic-writes.js';
 import type { Transaction } from '../../engine/txn/transaction.js';
 import { watch } from '../../engine/watch/watch.js';
 import type { LockHost } from '../locks/host.js';
-import type { BackendDb } from './backend-db.js';
+import type { ViewedDb } from './viewed-db.js';
 
 /** `prefix` is that of a collection. `viewOf` gives a transaction the encodings of that collection. */
 export function lockHostOf<Txn>(
-  db: BackendDb,
+  db: ViewedDb,
   prefix: Uint8Array,
   viewOf: (transaction: Transaction) => Txn,
 ): LockHost<Txn> {

@@ -101,7 +101,7 @@ describe('a write without a transaction', () => {
 
   it('sees a claim that is written but not yet visible', async () => {
     const { db, users } = await start();
-    const transaction = db.begin();
+    const transaction = db.engine.begin();
     const keys = keysOf(users);
     const write = writeOf(keys, 'a', { email: 'x' }, undefined, WRITE_NAMES.put);
     await new IndexedRowWriter(keys, transaction as never).apply([[write]]);

@@ -191,7 +191,7 @@ export class OpenClient extends ClientView {
   }
 
   [Symbol.asyncDispose](): Promise<void> {
-    return this.close();
+    return this.client[Symbol.asyncDispose]();
   }
 }
 

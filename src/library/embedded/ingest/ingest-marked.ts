@@ -10,20 +10,21 @@ import { removeTablesLater } from '../../../engine/external/remove-tables.js';
 import { parseStagedName, STAGED_MS_MAX, stagedPrefix } from '../../../engine/files/file-names.js';
 import { settledFile } from '../../../engine/files/settled-path.js';
 import type { TableMeta } from '../../../engine/sst/table-meta.js';
+import { bytePlaceOf } from '../byte-place.js';
 import { IngestMarks } from './mark-ingested.js';
 import { ingestMarkedTables } from './marked-tables.js';
 
 /** Stands for the id of a member in the staged names of the copies. */
 const NO_MEMBER = '0'.repeat(16);
 
-/** Without `marks`, `db` must be a database of the public API. @throws (rejects) as Db.ingest */
+/** @throws (rejects) as Db.ingest */
 export async function ingestMarked(
   db: Db,
   files: readonly string[],
   { move, signal }: IngestOptions,
   ingest: (paths: readonly string[]) => Promise<IngestResult>,
   marks = new IngestMarks(
-    () => Promise.resolve(db),
+    () => Promise.resolve(bytePlaceOf(db)),
     () => undefined,
   ),
 ): Promise<IngestResult> {
