@@ -284,7 +284,9 @@ describe('a client', () => {
 });
 
 describe('the cluster version', () => {
-  /** Starts a store that stands for one of release 0.10.0 at an outdated version. It is alone, and so refuses no node. */
+  /**
+   * Starts a store that stands for one of release 0.10.0 at an outdated version. It is alone, and so refuses no node.
+   */
   function startOutdated(world: SimulatedWorld): Promise<Cluster> {
     past.version = 3;
     return new Cluster(world, 1, 1, 0).start();

@@ -9,7 +9,8 @@
  * on forwards all calls.
  *
  * The retry loop drives both kinds, and a promotion is synchronous. Every step of a `modify` therefore runs in the same
- * microtask with either kind, and a program cannot tell them apart. test/library/embedded/lone-modify.test.ts compares them.
+ * microtask with either kind, and a program cannot tell them apart. test/library/embedded/lone-modify.test.ts compares
+ * them.
  */
 
 import { expiryOf, valueBytes } from '../../base/arguments/checks.js';

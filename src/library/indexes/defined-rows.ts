@@ -1,6 +1,6 @@
 /**
- * A defined collection. Programs see it as `DefinedCollection` (library/types/database.ts). Reads of rows go straight to a plain
- * view of them.
+ * A defined collection. Programs see it as `DefinedCollection` (library/types/database.ts). Reads of rows go straight
+ * to a plain view of them.
  */
 
 import { durabilityOf, rejectedWith } from '../../base/arguments/checks.js';

@@ -1,6 +1,6 @@
 /**
- * The rows that `find`, `live` and a filtered count examine. library/embedded/scan-source.ts and chunk-source.ts implement this
- * interface.
+ * The rows that `find`, `live` and a filtered count examine. library/embedded/scan-source.ts and chunk-source.ts
+ * implement this interface.
  */
 
 import type { PagePlan } from './page-plan.js';

@@ -1,7 +1,7 @@
 /**
  * Proves that a full backup reads one history. A cluster whose stores were put back to an older copy serves other rows
- * at the same timestamp, so the backup must then take a new snapshot. The restart witness covers the stores that have no
- * mark, because they have not answered a survey.
+ * at the same timestamp, so the backup must then take a new snapshot. The restart witness covers the stores that have
+ * no mark, because they have not answered a survey.
  */
 
 import type { Env } from '../../base/env.js';

@@ -1,6 +1,6 @@
 /**
- * The first attempt of `modify` uses a stand-in for its transaction (src/library/embedded/lone-transaction.ts), which no program may
- * notice.
+ * The first attempt of `modify` uses a stand-in for its transaction (src/library/embedded/lone-transaction.ts), which
+ * no program may notice.
  */
 
 import { afterEach, describe, expect, it, vi } from 'vitest';

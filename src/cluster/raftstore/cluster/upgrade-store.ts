@@ -80,7 +80,9 @@ function clusterStateOf({ log }: Env, db: ClusterDb): ClusterState | undefined {
   return row && new ClusterState(db, log, decodeStoreRow(row, db.db.workdir));
 }
 
-/** Reads the cluster record of a workdir, and changes nothing. @throws ModeError, CorruptionError, FormatError, IoError */
+/**
+ * Reads the cluster record of a workdir, and changes nothing. @throws ModeError, CorruptionError, FormatError, IoError
+ */
 export async function storedRecord(env: Env, workdir: string, engine: OpenOptions = {}): Promise<ClusterRecord> {
   const db = await openClusterDb(env, workdir, { ...engine, readOnly: true });
   try {

@@ -13,7 +13,9 @@ import { ENCRYPTION_RULES } from './key-rule.js';
 import { laterRestore, NO_RESTORE, RESTORE_STATE, type RestoreState } from './restore-state.js';
 import { positionalField, Trailer } from './trailer.js';
 
-/** The lowest version that a record can have. Release 0.4 has no cluster versions, and its clusters count as this one. */
+/**
+ * The lowest version that a record can have. Release 0.4 has no cluster versions, and its clusters count as this one.
+ */
 const FIRST_VERSION = 1;
 
 /** In the order of their numbers on the wire and on disk. */
@@ -201,7 +203,9 @@ export class ClientRecord implements RecordHolder {
   }
 }
 
-/** Like ClientRecord, but accepts an outdated record. It serves the commands that show and raise the cluster version. */
+/**
+ * Like ClientRecord, but accepts an outdated record. It serves the commands that show and raise the cluster version.
+ */
 export class AnyVersionRecord implements RecordHolder {
   record = BLANK_RECORD;
 

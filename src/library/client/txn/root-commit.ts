@@ -1,6 +1,7 @@
 /**
- * Completes the writes that a transaction has made through the root (src/library/handles/root). They need reads, for which `put`
- * and `clear` cannot wait: a claimed key must not lie in a collection, and a range delete must name the root's keys.
+ * Completes the writes that a transaction has made through the root (src/library/handles/root). They need reads, for
+ * which `put` and `clear` cannot wait: a claimed key must not lie in a collection, and a range delete must name the
+ * root's keys.
  */
 
 import { EMPTY_BYTES } from '../../../base/bytes/bytes.js';

@@ -1,6 +1,6 @@
 /**
- * Reads index entries together with their rows in a transaction or a snapshot. library/embedded/direct-rows.ts does the same without
- * one.
+ * Reads index entries together with their rows in a transaction or a snapshot. library/embedded/direct-rows.ts does the
+ * same without one.
  */
 
 import type { RowEntry } from '../../../base/arguments/types.js';
