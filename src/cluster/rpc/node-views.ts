@@ -23,10 +23,7 @@ export interface NodeSummary {
   readonly certificate?: { readonly renewMs: number; readonly expiresMs: number } | undefined;
   /** The private files that all users of the machine may read. */
   readonly exposedFiles: readonly string[];
-  /**
-   * The folders with the plain files that `stores rejoin` has set aside. Only an encrypted store of this release or a
-   * later one has it.
-   */
+  /** The folders with the plain files that `stores rejoin` has set aside. Only an encrypted store reports them. */
   readonly plainFolders?: readonly string[] | undefined;
   /** The time of the snapshot of the cluster's last full backup, or 0 if none is known. */
   readonly lastBackupMs: number;

@@ -91,17 +91,23 @@ it('takes no proof from a follower that has continued an older copy of the targe
   expect(await keysAt(world, (await world.follow()).checkpoint())).toEqual(['kept', 'x', 'y', 'z']);
 });
 
-it('logs nothing while the stores refuse its marker', async () => {
+it('takes no checkpoint while the stores refuse its marker, and then goes on', async () => {
   const world = await new FollowedWorld({ stores: [1], times }).start();
   const follower = await world.follow();
   await world.settled(follower.checkpoint());
-  intercept((call, handle) =>
+  const allowMarkers = intercept((call, handle) =>
     call.kind === 'write' && call.operations[0]?.family === FAMILY_REPLICATED_SYSTEM
       ? refusal('NOKV_DENIED')
       : handle(),
   );
-  await put(world, 'unproven');
-  await expect(world.settled(follower.checkpoint())).rejects.toMatchObject({ code: 'NOKV_DENIED' });
+  await put(world, 'a');
+  let isTaken = false;
+  const checkpoint = follower.checkpoint().finally(() => (isTaken = true));
+  await world.pass(5_000);
+  expect(isTaken).toBe(false);
+  allowMarkers();
+  expect(await keysAt(world, checkpoint)).toEqual(['a']);
+  expect(await endsOf(world)).toEqual([undefined]);
 });
 
 describe('a full backup', () => {

@@ -134,21 +134,6 @@ describe('the log of a cluster', () => {
     await expectRestored(world, follower.checkpoint(), ['z1', 'z2']);
     expect(await endsOf(world)).toEqual([undefined]);
   });
-
-  it('goes on through an upgrade of stores that reported no runs', async () => {
-    const world = await startWorld();
-    const upgrade = intercept(async (_call, handle) => {
-      const response = await handle();
-      if (response.result !== undefined) Reflect.deleteProperty(response.result, 'runs');
-      return response;
-    });
-    await put(world, 'p');
-    await world.settled((await world.follow()).stop());
-    upgrade();
-    await put(world, 'z');
-    await expectRestored(world, (await world.follow()).checkpoint(), ['p', 'z']);
-    expect(await endsOf(world)).toEqual([undefined]);
-  });
 });
 
 describe('a full backup', () => {

@@ -61,8 +61,8 @@ export function hazardOf({ joins, leaves }: VoterChange, facts: ReplicaFacts): H
 const FAILED_OPERATOR_MS = 10_000;
 
 /**
- * True if PD's report shows that the change is one of its scheduling operators. A command does not say who sent it, and
- * this test also works with a PD of an older version.
+ * True if PD's report shows that the change is one of its scheduling operators. Only a removal shows by itself that
+ * it comes from PD.
  */
 export function isScheduled(regionId: number, { joins, leaves }: VoterChange, { operators }: StoresReport): boolean {
   const matches = ({ state, kind, from, to, agoMs }: ReportedOperator): boolean => {

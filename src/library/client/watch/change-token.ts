@@ -5,7 +5,7 @@
  *   c VERSION ~ IDENTITY                  VERSION in base 36; IDENTITY, the cluster's identity, in hexadecimal
  *   c VERSION . FAMILY KEY ~ IDENTITY     FAMILY as one hexadecimal digit; KEY in base64url
  *
- * Older clients, and clients of a cluster that has no identity yet, omit the identity. Every cluster accepts such a
+ * Stored tokens of 0.4, and those of a cluster without an identity, omit the identity. Every cluster accepts such a
  * token.
  */
 

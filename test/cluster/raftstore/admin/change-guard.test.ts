@@ -126,7 +126,7 @@ describe('the guard of membership changes', () => {
     expect(await scene.remove(from, scene.peerIdOn(from))).toMatchObject(refusal);
     scene.pd.isAway = false;
     expect((await scene.remove(from, 12_345))?.message).toMatch(/has a new replica/);
-    // An older PD sends the same command as a user would, but lists it in its report.
+    // A command that PD lists in its report counts as PD's too.
     scene.scheduled = { kind: 'remove', from, to: 0 };
     expect(await scene.remove(from)).toMatchObject(refusal);
     expect(scene.voters).toContain(from);
