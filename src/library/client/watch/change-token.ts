@@ -5,8 +5,7 @@
  *   c VERSION ~ IDENTITY                  VERSION in base 36; IDENTITY, the cluster's identity, in hexadecimal
  *   c VERSION . FAMILY KEY ~ IDENTITY     FAMILY as one hexadecimal digit; KEY in base64url
  *
- * Stored tokens of 0.4, and those of a cluster without an identity, omit the identity. Every cluster accepts such a
- * token.
+ * A token that a client of 0.4 has issued has no identity. Every cluster accepts such a token.
  */
 
 import { asBuffer } from '../../../base/bytes/bytes.js';

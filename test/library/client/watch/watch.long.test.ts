@@ -5,6 +5,7 @@ import { KEY_BYTES_MAX } from '../../../../src/base/limits.js';
 import type { Change } from '../../../../src/base/rows/change.js';
 import type { ClusterWatch } from '../../../../src/library/client/index.js';
 import { type SimulatedCluster, startCluster, timesOf } from '../../../support/simulated-cluster.js';
+import { SimulatedWorld } from '../../../support/simulated-world.js';
 import { text } from '../../../support/utf8.js';
 import { intercept, refusal } from '../support/intercept.js';
 
@@ -74,7 +75,9 @@ describe.each([
 
 describe('a watcher', () => {
   it.each([[[]], [['g']]])('promptly receives a write after an idle period, split at %j', async (cuts) => {
-    const world = await startCluster({ seed: 4, cuts });
+    // Some packets are slow by chance, and would be taken for a pause of the watch.
+    const link = { delayUs: 100, jitterUs: 400, bytesPerUs: 100, lossPerMille: 0, isSteady: true };
+    const world = await startCluster({ seed: new SimulatedWorld(4, link), cuts });
     const db = await world.connect();
     const watch = db.watch();
     const next = watch.next();
