@@ -222,63 +222,6 @@ describe.each(RELEASES)('release $version', (release) => {
     await cluster.settled(use());
   });
 
-  const hasOutdatedCluster = release.clusterVersion < oldest;
-  describe.runIf(hasOutdatedCluster)('has left an outdated cluster', () => {
-    it('whose nodes refuse to start, and change no file', async () => {
-      const cluster = loadCluster(readGolden(release));
-      for (const node of NODES) {
-        const before = filesOf(cluster.machine(node).disk);
-        await expect(cluster.settled(startOf(cluster, node))).rejects.toMatchObject(REFUSED);
-        expect(filesOf(cluster.machine(node).disk)).toEqual(before);
-      }
-    });
-
-    it('that serves once two of its three stores are upgraded, and takes the third later', async () => {
-      const golden = readGolden(release);
-      const cluster = loadCluster(golden);
-      await restart(cluster, release, 1, 2, 'pd');
-      await expect(cluster.settled(startOf(cluster, 3))).rejects.toMatchObject(REFUSED);
-      cluster.kill(3);
-      const { env } = prepare(cluster.machineAt('10.0.3.1'), golden).start();
-      const db = await cluster.settled(connectWithEnv(env, cluster.addresses, { timeoutMs: 60_000, ...TEXT }));
-      await cluster.settled(checkLocksResolve((key) => db.get(key)));
-      await cluster.settled(writeGoldenStage(db, release, GOLDEN_STAGES));
-      await cluster.settled(checkGoldenRows(db, release, GOLDEN_STAGES + 1));
-
-      await restart(cluster, release, 3);
-      const identities = () => [...cluster.nodes.values(), cluster.pd!].map((node) => node.cluster.record.identity);
-      await cluster.until(() => identities().every((one) => one !== 0 && one === identities()[0]));
-      // The next commits need the third store.
-      cluster.kill(1);
-      await cluster.settled(writeGoldenStage(db, release, GOLDEN_STAGES + 1));
-      await cluster.settled(checkGoldenRows(db, release, GOLDEN_STAGES + 2));
-    });
-
-    // The short depth takes the first and the last of the outdated releases.
-    const hasCrashTest = IS_FULL || ['0.4', '0.9.0'].includes(release.version);
-    it.runIf(hasCrashTest).each([1, 'pd'] as const)(
-      'whose upgrade of node %s survives a crash at each step',
-      async (node) => {
-        const golden = readGolden(release);
-        const content = await contentOf(loadCluster(golden), node);
-        const versions = new Set<number | undefined>();
-        for (let call = 1, isKilled = true; isKilled; call++) {
-          for (const death of [{ kind: 'kill' }, { kind: 'power', policy: { seed: call } }] as const) {
-            const cluster = loadCluster(golden);
-            isKilled = await interruptUpgrade(cluster, node, call, death);
-            if (!isKilled) break;
-            const { versionBefore, version, format } = await upgrade(cluster, node);
-            versions.add(versionBefore);
-            expect([version, format]).toEqual([oldest, FORMAT_VERSION]);
-            expect(await contentOf(cluster, node), `${death.kind} at call ${call}`).toEqual(content);
-            await cluster.settled(startOf(cluster, node));
-          }
-        }
-        expect([...versions]).toEqual([release.clusterVersion, oldest]);
-      },
-    );
-  });
-
   if (!isAtLeast(release, '0.5.0')) return;
 
   it('has left a backup target of that cluster, whose log is restored', () =>
@@ -299,5 +242,61 @@ describe.each(RELEASES)('release $version', (release) => {
     const { env } = prepare(cluster.machineAt('10.0.3.1'), golden).start();
     const db = await cluster.settled(connectWithEnv(env, cluster.addresses, TEXT));
     await cluster.settled(checkGoldenRows(db, release, GOLDEN_STAGES));
+  });
+});
+
+const OUTDATED = RELEASES.filter(({ clusterVersion }) => clusterVersion > 0 && clusterVersion < oldest);
+
+describe.each(OUTDATED)('release $version has left an outdated cluster', (release) => {
+  it('whose nodes refuse to start, and change no file', async () => {
+    const cluster = loadCluster(readGolden(release));
+    for (const node of NODES) {
+      const before = filesOf(cluster.machine(node).disk);
+      await expect(cluster.settled(startOf(cluster, node))).rejects.toMatchObject(REFUSED);
+      expect(filesOf(cluster.machine(node).disk)).toEqual(before);
+    }
+  });
+
+  it('that serves once two of its three stores are upgraded, and takes the third later', async () => {
+    const golden = readGolden(release);
+    const cluster = loadCluster(golden);
+    await restart(cluster, release, 1, 2, 'pd');
+    await expect(cluster.settled(startOf(cluster, 3))).rejects.toMatchObject(REFUSED);
+    cluster.kill(3);
+    const { env } = prepare(cluster.machineAt('10.0.3.1'), golden).start();
+    const db = await cluster.settled(connectWithEnv(env, cluster.addresses, { timeoutMs: 60_000, ...TEXT }));
+    await cluster.settled(checkLocksResolve((key) => db.get(key)));
+    await cluster.settled(writeGoldenStage(db, release, GOLDEN_STAGES));
+    await cluster.settled(checkGoldenRows(db, release, GOLDEN_STAGES + 1));
+
+    await restart(cluster, release, 3);
+    const identities = () => [...cluster.nodes.values(), cluster.pd!].map((node) => node.cluster.record.identity);
+    await cluster.until(() => identities().every((one) => one !== 0 && one === identities()[0]));
+    // The next commits need the third store.
+    cluster.kill(1);
+    await cluster.settled(writeGoldenStage(db, release, GOLDEN_STAGES + 1));
+    await cluster.settled(checkGoldenRows(db, release, GOLDEN_STAGES + 2));
+  });
+
+  // The short depth takes the first and the last of the outdated releases.
+  if (!IS_FULL && release !== OUTDATED[0] && release !== OUTDATED.at(-1)) return;
+
+  it.each([1, 'pd'] as const)('whose upgrade of node %s survives a crash at each step', async (node) => {
+    const golden = readGolden(release);
+    const content = await contentOf(loadCluster(golden), node);
+    const versions = new Set<number | undefined>();
+    for (let call = 1, isKilled = true; isKilled; call++) {
+      for (const death of [{ kind: 'kill' }, { kind: 'power', policy: { seed: call } }] as const) {
+        const cluster = loadCluster(golden);
+        isKilled = await interruptUpgrade(cluster, node, call, death);
+        if (!isKilled) break;
+        const { versionBefore, version, format } = await upgrade(cluster, node);
+        versions.add(versionBefore);
+        expect([version, format]).toEqual([oldest, FORMAT_VERSION]);
+        expect(await contentOf(cluster, node), `${death.kind} at call ${call}`).toEqual(content);
+        await cluster.settled(startOf(cluster, node));
+      }
+    }
+    expect([...versions]).toEqual([release.clusterVersion, oldest]);
   });
 });
