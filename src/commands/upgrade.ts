@@ -1,10 +1,6 @@
-import type { Env } from '../base/env.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { optionsFlag, workdirFlag } from '../cli/flags/common-flags.js';
-import { MEMBER_MODES, readMode } from '../engine/files/mode-file.js';
-import { settledPath } from '../engine/files/settled-path.js';
-import { createNodeEnv } from '../env/node-env.js';
-import { loadOptions, openWorkdir } from '../library/embedded/open-workdir.js';
+import { upgradeWorkdir } from '../tools/migrate/upgrade-workdir.js';
 
 /** The result, as --json prints it. */
 interface Report {
@@ -31,45 +27,22 @@ export default class Upgrade extends BaseCommand<typeof Upgrade> {
   static override flags = { workdir: workdirFlag, options: optionsFlag };
 
   override async run(): Promise<Report> {
-    const env = createNodeEnv();
-    const isNode = MEMBER_MODES.includes(readMode(env.fs, settledPath(env.fs, this.flags.workdir)).mode);
-    const report = await (isNode ? this.#upgradeNode(env) : this.#upgradeDatabase());
-    const { format_before: before, format, cluster_version_before: versionBefore, cluster_version: version } = report;
+    const { formatBefore, format, versionBefore, version } = await upgradeWorkdir(
+      this.flags.workdir,
+      this.flags.options,
+    );
     this.log(
-      before === format
+      formatBefore === format
         ? `the workdir already has the newest format, ${format}`
-        : `upgraded the workdir from format ${before} to ${format}`,
+        : `upgraded the workdir from format ${formatBefore} to ${format}`,
     );
-    if (version === undefined) return report;
-    this.log(
-      versionBefore === version
-        ? `the cluster version is already ${version}`
-        : `raised the cluster version from ${versionBefore} to ${version}`,
-    );
-    return report;
-  }
-
-  async #upgradeDatabase(): Promise<Report> {
-    const { workdir, options } = this.flags;
-    const db = await openWorkdir(workdir, options, { createIfMissing: false, alone: true });
-    try {
-      const { tree } = db.parts;
-      await tree.upgradeFormat();
-      return { format_before: tree.formatAtOpen, format: tree.formatVersion };
-    } finally {
-      await db.close();
+    if (version !== undefined) {
+      this.log(
+        versionBefore === version
+          ? `the cluster version is already ${version}`
+          : `raised the cluster version from ${versionBefore} to ${version}`,
+      );
     }
-  }
-
-  async #upgradeNode(env: Env): Promise<Report> {
-    const { workdir, options } = this.flags;
-    const { upgradeStore } = await import('../cluster/raftstore/cluster/upgrade-store.js');
-    const done = await upgradeStore(env, workdir, options === undefined ? {} : await loadOptions(options));
-    return {
-      format_before: done.formatBefore,
-      format: done.format,
-      cluster_version_before: done.versionBefore,
-      cluster_version: done.version,
-    };
+    return { format_before: formatBefore, format, cluster_version_before: versionBefore, cluster_version: version };
   }
 }
