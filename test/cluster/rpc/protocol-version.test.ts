@@ -3,10 +3,11 @@
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import type { Connection, ConnectionHandler } from '../../../src/base/env.js';
 import { NokvError } from '../../../src/base/errors.js';
-import type { Remote } from '../../../src/cluster/rpc/messages/cluster-record.js';
+import { type Remote, UPGRADE_HINT } from '../../../src/cluster/rpc/messages/cluster-record.js';
 import type * as Handshake from '../../../src/cluster/rpc/net/handshake.js';
 import { refusalFrame } from '../../../src/cluster/rpc/net/handshake.js';
 import { PeerTransport } from '../../../src/cluster/rpc/net/peer-transport.js';
+import { serveRpc } from '../../../src/cluster/rpc/net/server.js';
 import { planRecovery } from '../../../src/library/client/admin/recover/plan.js';
 import { SimulatedCluster } from '../../support/simulated-cluster.js';
 import { requestFor } from './request-for.js';
@@ -124,4 +125,19 @@ describe('beside a node of 0.9.0', () => {
     const planning = planRecovery(world.clientEnv(), [2, 3], { addresses: [world.address(1)] });
     await expect(world.settled(planning)).rejects.toMatchObject(TOO_OLD);
   });
+});
+
+it('a recovery does not take a running store of an outdated cluster version for lost', async () => {
+  const world = await new SimulatedCluster({ stores: [1, 2, 3] }).start();
+  await world.settled((await world.connect()).put('a', '1'));
+  const { cluster, store } = world.nodes.get(1)!;
+  world.kill(2);
+  world.kill(3);
+  // Store 3 runs 0.10.0, and has not learned of the upgrade because it cannot reach store 1.
+  const records = { record: { ...cluster.record, version: 3 }, observe: () => undefined };
+  const service = Object.assign(new FakeService(), { clusterId: store.clusterId, records });
+  const [host, options] = [world.host(3), { storeId: 3, allowEverybody: true }];
+  await world.settled(serveRpc(world.machineAt(host).start().env, { host, port: PORT }, options, service));
+  const planning = planRecovery(world.clientEnv(), [2, 3], { addresses: [world.address(1)] });
+  await expect(world.settled(planning)).rejects.toMatchObject({ code: 'NOKV_REFUSED', hint: UPGRADE_HINT });
 });

@@ -164,7 +164,7 @@ export function checkRemote(own: ClusterRecord, remote: Remote): void {
   if (!isOutdated(remote.record)) return;
   const [found, supported] = [remote.record.version, VERSIONS.cluster.oldest];
   const message = `Cannot connect: the other node is at cluster version ${found}, and this release needs ${supported}`;
-  throw new NokvError('NOKV_REFUSED', message, { hint: UPGRADE_HINT, details: { found, supported } });
+  throw new NokvError('NOKV_REFUSED', message, { hint: UPGRADE_HINT, details: { nodeClusterVersion: found } });
 }
 
 function checkMembership(own: ClusterRecord, { storeId, record }: Remote): void {

@@ -34,5 +34,6 @@ export function explainRefusal(refusal: NokvError): NokvError {
   return new NokvError('NOKV_REFUSED', message, { hint: UPGRADE_STEP, details: { nodeProtocol } });
 }
 
-/** True if the error proves that a node runs at the address, but is too old for this build. */
-export const isOutdatedNode = ({ details }: NokvError): boolean => details['nodeProtocol'] !== undefined;
+/** True if the error proves that a node runs at the address, but its protocol or its cluster version is too old. */
+export const isOutdatedNode = ({ details }: NokvError): boolean =>
+  details['nodeProtocol'] !== undefined || details['nodeClusterVersion'] !== undefined;

@@ -171,7 +171,7 @@ async function discover(session: AdminSession): Promise<{
         listed.push(...(await session.call('stores', address, LIST_STORES)).stores);
       }
     } catch (error) {
-      // A store of an old release cannot say which store it is, but it runs, so it must not count as lost.
+      // An outdated store answers no request, but it runs, so it must not count as lost.
       if (!(error instanceof NokvError) || isOutdatedNode(error)) throw error;
       failure = error;
     }
