@@ -125,10 +125,7 @@ export class ClusterSource implements ChangeSource {
    * may reach back over the whole history window, and every outage of PD would log all those changes again.
    */
   #stored: Pick<Cursor, 'point' | 'floors'> | undefined;
-  /**
-   * The marker of the last `begin` or `resume`. It outlasts an error, because it may have a proof that the position
-   * cannot record.
-   */
+  /** The marker of the last `begin` or `resume`. It outlasts an error, so that the follower keeps raising one row. */
   #marker: HistoryMarker | undefined;
   /** Undefined from the first round on, because the cluster may be rolled back while the follower runs. */
   #lastBackupMs: number | undefined;
