@@ -170,7 +170,10 @@ function isLater(backup: FullBackup, { chain, backup: base, timeMs, end }: Plan)
   if (source.kind === 'cluster') return createdMs > timeMs;
   // The sequence numbers of the database that has written the log decide without a clock (run-note.ts).
   const isOfWriter = run === end.run || (!isOfRestore(forkPoint) && forkPoint?.chain === chain.id);
-  return isOfWriter && timeMs >= end.checkpointMs ? sequence > end.sequence : createdMs >= timeMs;
+  if (!isOfWriter || timeMs < end.checkpointMs) return createdMs >= timeMs;
+  // Between two followers, a power loss or an older copy may have taken the sequence number back. Only the clock shows
+  // that. If the clock is wrong, the log is a rival of the backup, so the restore refuses and loses nothing.
+  return sequence > end.sequence || (run === undefined && createdMs > timeMs);
 }
 
 /** Refuses if a backup with a higher id than `newestId` cannot be read, because it may be the latest state. */

@@ -561,3 +561,25 @@ describe('the latest state of several sources', () => {
     expect(await site.answers({})).toEqual(['refused', 'a', '']);
   });
 });
+
+describe('a full backup of a workdir that has lost the end of its log', () => {
+  async function answersAfter(...keys: string[]) {
+    const site = new Site();
+    const { put, follow } = await site.open('/db');
+    const checkpoint = await follow();
+    await put('a');
+    site.copy('/db', '/taken-back');
+    await put('b', 'c');
+    await checkpoint();
+    await site.backUp('/taken-back', ...keys);
+    return site.answers({});
+  }
+
+  it('is a rival of that log', async () => {
+    expect(await answersAfter('x')).toEqual(['refused', 'a b c', 'a x']);
+  });
+
+  it('is not passed over if it has reached the sequence number of the log again', async () => {
+    expect(await answersAfter('x', 'y')).toContain('a x y');
+  });
+});
