@@ -77,6 +77,10 @@ export class Ledger {
     this.#isFrozen = true;
   }
 
+  get hasPendingCommit(): boolean {
+    return this.#operations.some(({ what, status }) => status === 'pending' && what.startsWith('commit'));
+  }
+
   /** Assigns the next position in the write order. Returns undefined if the ledger is frozen. */
   begin(changes: readonly Change[], what: string): Operation | undefined {
     if (this.#isFrozen) return undefined;

@@ -31,6 +31,8 @@ import { failAnything, failWrite } from './random-faults.js';
 const LIFE_START_MS = SIM_START_MS - 100_000_000;
 const FOREVER_MS = SIM_START_MS + 1_000_000_000_000;
 const TURNS_MAX = 4000;
+/** Stands for the writing process among the numbers of the followers. */
+const OWN_READS = -1;
 
 export interface Plan {
   readonly writes: number;
@@ -229,7 +231,7 @@ export class MixedLife {
   async #turn(): Promise<void> {
     await new Promise(setImmediate);
     if (this.crash !== undefined) return;
-    // Every refused write has received its error by now.
+    // Every refused write has received its error by now, except the commit of a transaction.
     if (this.#unchecked !== undefined) this.#checkNow(this.#unchecked);
     for (const sync of [...this.#fs.pendingSyncs]) if (this.#random.chance(1, this.#slowness)) sync.complete();
     this.#clock.advance(this.#random.chance(1, 20) ? 600 : 2);
@@ -492,7 +494,10 @@ export class MixedLife {
     if (found === undefined) return;
     const { acknowledged } = this.#ledger;
     const position = this.#ledger.match(found, acknowledged);
-    if (typeof position === 'string') throw new Error(`in the running process: ${position}`);
+    if (typeof position === 'number') return;
+    if (!this.#ledger.hasPendingCommit) throw new Error(`in the running process: ${position}`);
+    // A conflict is reported only once its cause is synced, so this read is matched when the commit has its outcome.
+    this.#unmatchedReads.push({ at: OWN_READS, what: 'read', found, low: acknowledged, high: this.#ledger.issued });
   }
 
   #tryRead<T>(read: () => T): T | undefined {
@@ -578,7 +583,8 @@ export class MixedLife {
     const reached = new Map<number, number>();
     for (const { at, what, found, low, high } of this.#unmatchedReads) {
       const position = this.#ledger.match(found, Math.max(low, reached.get(at) ?? 0), high);
-      if (typeof position === 'string') throw new Error(`follower ${at} ${what}: ${position}`);
+      const reader = at === OWN_READS ? 'the running process' : `follower ${at}`;
+      if (typeof position === 'string') throw new Error(`${reader} ${what}: ${position}`);
       reached.set(at, position);
     }
   }
