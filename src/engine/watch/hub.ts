@@ -164,6 +164,11 @@ export class WatchHub implements Audience {
     this.#advance(() => this.#reader.start(log));
   }
 
+  /** A member compares its tokens with the start of the segment, so it would take a position before it for a lag. */
+  ingestDropped(): void {
+    if (this.#visible?.bytes === 0) this.ingested(this.#visible.log, []);
+  }
+
   /**
    * Idle watchers stand at `visible` and retain nothing, so it must leave a segment that may be dropped before the next
    * write.

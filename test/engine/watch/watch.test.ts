@@ -1,6 +1,7 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import type { Change, Watch } from '../../../src/base/rows/change.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
+import { placeOf } from '../../../src/engine/watch/place.js';
 import { TINY } from '../db-fixture.js';
 import { closingAfterTest } from '../open-for-test.js';
 import { openWatched, reopened, shown, take } from './watch-fixture.js';
@@ -105,6 +106,24 @@ describe('watch', () => {
     const again = await reopened(watched);
     expect(await take(again.db.watch({ after: begin }), 5)).toEqual(expected);
     await again.db.close();
+  });
+
+  it('moves past the position of an ingest that has failed', async () => {
+    const { db, env } = await openForTest();
+    await db.put('a', 'before');
+    const writer = new TableWriter(env, '/in', {});
+    writer.put('b', 'ingested');
+    const files = (await writer.finish()).map(({ file }) => file);
+    let watch!: Watch;
+    vi.spyOn(db.parts.core.tree, 'apply').mockImplementationOnce(() => {
+      watch = db.watch();
+      return Promise.reject(new Error('the edit has failed'));
+    });
+    await expect(db.ingest(files)).rejects.toThrow('the edit has failed');
+    const after = watch.token as string;
+    expect(placeOf(after).bytes).toBeGreaterThan(0);
+    await db.put('c', 'after');
+    expect([await take(watch, 1), await take(db.watch({ after }), 1)]).toEqual([['c=after'], ['c=after']]);
   });
 });
 
