@@ -159,8 +159,9 @@ class ApiReader {
     if (signatures.length === 0) return { ...item, ...this.propertyOf(symbol) };
     const called = reflection.flags.isStatic ? title : name.replace(/^\[/, '[Symbol.');
     // The last overload is the plain one. The earlier ones only derive the types of keys and values from the encodings
-    // of a call.
-    const signature = name === 'collection' ? signatures[0] : signatures.at(-1);
+    // of a call. `batch` repeats a generic overload after the plain one.
+    const plain = name === 'batch' ? signatures.findLast((one) => one.typeParameters === undefined) : undefined;
+    const signature = name === 'collection' ? signatures[0] : (plain ?? signatures.at(-1));
     const call = this.callOf(isConstructor ? `new ${owner.name}` : called, signature);
     return {
       ...item,

@@ -63,7 +63,9 @@ class Bundler {
     for (const exported of this.checker.getExportsOfModule(this.checker.getSymbolAtLocation(file))) {
       const symbol = this.resolved(exported);
       const isValue = (symbol.flags & Value) !== 0;
-      if (isValue && exported.declarations.some(ts.isTypeOnlyImportOrExportDeclaration)) continue;
+      if (isValue && exported.declarations.some(ts.isTypeOnlyImportOrExportDeclaration)) {
+        throw new Error(`An entry point exports only the type of the class ${exported.name}. Declare an interface.`);
+      }
       const item =
         this.items.get(symbol) ?? this.add(bundle, symbol, exported.name === 'default' ? symbol.name : exported.name);
       const specifier = item.name === exported.name ? item.name : `${item.name} as ${exported.name}`;
