@@ -142,6 +142,8 @@ class Bundler {
 
   /** Returns how `user` refers to the top-level declaration that `name` denotes, or undefined if it denotes none. */
   referenceTo(name, user) {
+    // In `typeof this`, the keyword is an identifier, which the checker resolves to the enclosing class.
+    if (name.getText() === 'this') return undefined;
     const symbol = this.resolved(this.checker.getSymbolAtLocation(name));
     const declaration = symbol?.declarations?.[0];
     if (declaration === undefined || (symbol.flags & ValueModule) !== 0 || !statementOf(declaration)) return undefined;

@@ -118,14 +118,17 @@ export type {
   StepOptions,
 } from '../indexes/types.js';
 export type { TypedClient } from './typed/typed-client.js';
+export type { ClusterCollection, TypedBatchInput, TypedTransaction } from '../types/cluster.js';
 export type {
-  ClusterCollection,
   ClusterPage,
-  TypedBatchInput,
+  ClusterScan,
+  ClusterSnapshot,
+  ClusterWatch,
+  RangeEstimate,
+  TransactionScan,
   TypedRow,
   TypedScan,
-  TypedTransaction,
-} from '../types/cluster.js';
+} from '../types/cluster-reads.js';
 export type {
   ClusterBatchInput,
   ClusterBeginOptions,
@@ -157,15 +160,7 @@ export type {
 } from '../queries/types.js';
 export type { Page } from '../queries/page-types.js';
 export type { ClusterClient, ConnectOptions };
-export type { RangeEstimate } from '../../engine/estimate/range-estimate.js';
-export type {
-  ClusterSavepoint,
-  ClusterScan,
-  ClusterSnapshot,
-  ClusterTransaction,
-  ClusterWatch,
-  TransactionScan,
-} from '../types/cluster.js';
+export type { ClusterSavepoint, ClusterTransaction } from '../types/cluster.js';
 export type { Change, DeleteChange, PutChange } from '../../base/rows/change.js';
 export type { Row } from './cluster-scan.js';
 export type { Election, GuardedTransactionOptions, Leader, Leadership, Lock, LockOptions } from '../locks/types.js';

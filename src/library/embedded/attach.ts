@@ -7,9 +7,11 @@ import type { DbHandle } from '../../engine/shared/messages.js';
 import { type AttachOptions, attachWith, type Reader as EngineReader } from '../../engine/threads/reader.js';
 import { callFormat, collectionFormat, ENCODING_NAMES, plainOptions, ROOT_ROWS } from '../encoding/call-options.js';
 import type { EncodingOptions, RowFormat } from '../encoding/row-format.js';
+import type { MembersOf } from '../handles/backend.js';
 import { EncodingGuards } from '../handles/encoding-guards.js';
 import { ReadingView } from '../handles/row-view.js';
 import { mustBePlain } from '../indexes/format/layout.js';
+import type { Reader } from '../types/embedded.js';
 import { EMBEDDED_BACKEND } from './embedded-backend.js';
 import { EmbeddedRecords } from './record-store.js';
 
@@ -34,7 +36,7 @@ class ReaderView extends ReadingView<EngineReader> {
 }
 
 /** The handle that `attach` returns. */
-class OpenReader extends ReaderView {
+class OpenReader extends ReaderView implements MembersOf<Reader> {
   get workdir(): string {
     return this.rows.workdir;
   }

@@ -18,6 +18,7 @@ import { untilVisible } from '../../engine/write/earlier-writes.js';
 import { type CallOptions, plainOptions, rangeOptions } from '../encoding/call-options.js';
 import type { RunningCheck } from '../encoding/encoding-record.js';
 import type { RowFormat } from '../encoding/row-format.js';
+import type { MembersOf } from '../handles/backend.js';
 import type { EncodingGuards } from '../handles/encoding-guards.js';
 import { afterCheck, HandleView } from '../handles/handle-view.js';
 import type { RootHost } from '../handles/root/root-rows.js';
@@ -27,6 +28,7 @@ import { mustBePlain, notACollection } from '../indexes/format/layout.js';
 import type { IndexHost } from '../indexes/host.js';
 import type { LockHost } from '../locks/host.js';
 import type { LiveHost } from '../queries/feeds.js';
+import type { Collection } from '../types/embedded.js';
 import { EMBEDDED_BACKEND } from './embedded-backend.js';
 import { indexHostOf } from './index-host.js';
 import { lockHostOf } from './lock-host.js';
@@ -152,7 +154,7 @@ export class DbView extends HandleView<ViewedDb, Transaction> implements Place {
   }
 }
 
-class CollectionView extends DbView {
+class CollectionView extends DbView implements MembersOf<Collection> {
   readonly name: string;
 
   constructor(rows: ViewedDb, format: RowFormat, name: string) {

@@ -16,10 +16,12 @@ import type { DbHandle } from '../../engine/shared/messages.js';
 import type { Stats } from '../../engine/stats.js';
 import { hasBounds, storedRange } from '../encoding/call-options.js';
 import type { RowFormat } from '../encoding/row-format.js';
+import type { MembersOf } from '../handles/backend.js';
+import type { Db } from '../types/embedded.js';
 import type { BackendDb } from './backend-db.js';
 import { DbView } from './db-view.js';
 
-export class OpenDb extends DbView {
+export class OpenDb extends DbView implements MembersOf<Db> {
   declare protected readonly rows: BackendDb;
 
   constructor(engine: BackendDb, format: RowFormat) {

@@ -22,10 +22,12 @@ import {
 import { type CallOptions, rangeOptions } from '../encoding/call-options.js';
 import type { RunningCheck } from '../encoding/encoding-record.js';
 import type { RowFormat } from '../encoding/row-format.js';
+import type { MembersOf } from '../handles/backend.js';
 import { RootTransaction } from '../handles/root/root-rows.js';
 import { UnwrittenKeys } from '../handles/root/root-writes.js';
 import { TransactionView } from '../handles/transaction-view.js';
 import { notACollection } from '../indexes/format/layout.js';
+import type { Transaction } from '../types/embedded.js';
 import { EMBEDDED_BACKEND } from './embedded-backend.js';
 import { conditionsOf } from './record-store.js';
 import { DecodedIterator } from './row-cursors.js';
@@ -118,7 +120,7 @@ export class ByteTransaction extends EngineTransaction {
   }
 }
 
-export class DbTransactionView extends TransactionView<ByteTransaction> {
+export class DbTransactionView extends TransactionView<ByteTransaction> implements MembersOf<Transaction> {
   constructor(rows: ByteTransaction, format: RowFormat) {
     super(rows, format, EMBEDDED_BACKEND);
   }

@@ -9,6 +9,12 @@ import type { RowFormat } from '../encoding/row-format.js';
 import type { PagePlan } from '../queries/page-plan.js';
 import type { RowSource } from '../queries/row-source.js';
 
+/**
+ * The members of a public type, without their signatures. A view cannot implement the generic overloads themselves,
+ * because it knows no types of keys and values, but the compiler can check that it lacks no call.
+ */
+export type MembersOf<T> = { readonly [name in keyof T]: unknown };
+
 export type Found = Uint8Array | undefined;
 
 /**

@@ -8,19 +8,9 @@ import type { ModifyOptions } from '../../engine/concurrency/modify.js';
 import type { RangeEstimate } from '../../engine/estimate/range-estimate.js';
 import type { RollbackReason } from '../../engine/txn/transaction.js';
 import type { Given } from '../encoding/encoding.js';
-import type {
-  As,
-  Asked,
-  CallEncodings,
-  CollectionEncodings,
-  Place,
-  Range,
-  SomeEncodings,
-  TypedEncodings,
-} from '../encoding/types.js';
+import type { As, Asked, CallEncodings, Place, Range, SomeEncodings } from '../encoding/types.js';
 import type { LockCalls } from '../locks/types.js';
 import type { LiveList, LiveOptions } from '../queries/types.js';
-import type { DefineCalls } from './database.js';
 import type {
   Awaitable,
   BufferedModify,
@@ -32,7 +22,6 @@ import type {
   Timing,
 } from './overloads.js';
 import type { EncodedOptions, InFamily, PlainOptions, Results } from './shapes.js';
-import type { HasView, ViewBox, ViewOf } from './view-types.js';
 
 /** The reads of a handle or of a transaction, as `P` says. `S` is the result of a scan without encodings of its own. */
 interface Reads<K, V, T extends Timing, P extends 'handle' | 'transaction', S>
@@ -84,21 +73,18 @@ interface Reads<K, V, T extends Timing, P extends 'handle' | 'transaction', S>
   page(options?: PlainOptions<K, V>[T][P]['page']): Results<K, V>[T]['page'];
 }
 
+/** The results for which a client without encodings has types of its own. */
+export type Streams = Record<'scan' | 'watch', unknown>;
+
 /**
- * The calls of a database, a client or a plain collection, except `batch`, whose overloads differ. `R` has the results
- * for which a client without encodings has types of its own.
+ * The calls of a database, a client or a plain collection, whose transactions have the type `Txn`. Each shape adds
+ * `batch`, whose overloads differ, and `collection` and `define`, whose results derive from this interface.
  */
-export interface HandleCalls<
-  K,
-  V,
-  T extends Timing,
-  R extends Record<'scan' | 'watch' | 'transaction', unknown> = Results<K, V>[T],
->
+export interface HandleCalls<K, V, T extends Timing, Txn, R extends Streams = Results<K, V>[T]>
   extends
     Reads<K, V, T, 'handle', R['scan']>,
     RowMethods<K, V, Returned<RangeEstimate, T>, PlainOptions<K, V>[T]['handle'], EncodedOptions<K, V>[T]['handle']>,
-    LockCalls<R['transaction']>,
-    DefineCalls<Results<K, V>[T]['timing']>,
+    LockCalls<Txn>,
     Place<K, V> {
   /**
    * Streams the committed changes to a range in order, starting now or after the token `after`. The loop ends when the
@@ -170,7 +156,7 @@ export interface HandleCalls<
    * @throws NOKV_READ_ONLY if the database is read-only and the transaction is not.
    * @cluster No request is sent before the first read, which takes the snapshot.
    */
-  begin(options?: PlainOptions<K, V>[T]['handle']['begin']): R['transaction'];
+  begin(options?: PlainOptions<K, V>[T]['handle']['begin']): Txn;
 
   /**
    * Runs `fn` in a transaction, commits it, and resolves to the result of `fn`. After a conflict, `fn` runs again in a
@@ -199,7 +185,7 @@ export interface HandleCalls<
    * have committed. A transaction that is running at `close` fails with NOKV_CLOSED.
    */
   transaction<Result>(
-    fn: (transaction: R['transaction']) => Result | Promise<Result>,
+    fn: (transaction: Txn) => Result | Promise<Result>,
     options?: PlainOptions<K, V>[T]['handle']['transaction'],
   ): Promise<Result>;
 
@@ -209,7 +195,7 @@ export interface HandleCalls<
    * @throws the other errors of `transaction`
    */
   update<Result>(
-    fn: (transaction: R['transaction']) => Result | Promise<Result>,
+    fn: (transaction: Txn) => Result | Promise<Result>,
     options?: PlainOptions<K, V>[T]['handle']['update'],
   ): Promise<Result>;
 
@@ -218,35 +204,9 @@ export interface HandleCalls<
    * settles.
    */
   view<Result>(
-    fn: (transaction: R['transaction']) => T extends 'sync' ? Result : Result | Promise<Result>,
+    fn: (transaction: Txn) => T extends 'sync' ? Result : Result | Promise<Result>,
     options?: PlainOptions<K, V>[T]['handle']['view'],
   ): Returned<Result, T>;
-
-  /**
-   * Returns a collection: a named key space with the same calls for rows, transactions, watches and locks. It inherits
-   * the encodings that `options` does not set. A collection is only a key prefix, so it needs no creating or closing.
-   * See docs/guides/encodings.md.
-   * @example
-   * ```ts
-   * const users = db.collection('users');
-   * const emails = db.collection('emails', { valueEncoding: 'utf8' });
-   * await db.batch([
-   *   { type: 'put', in: users, key: 'u1', value: { name: 'Ada' } },
-   *   { type: 'put', in: emails, key: 'ada@example.com', value: 'u1' },
-   * ]);
-   * console.log(emails.get('ada@example.com')); // u1
-   * console.log(db.has('u1')); // false
-   * ```
-   * @throws NOKV_INVALID if the name does not have 1 to 1,024 bytes, if an encoding is unknown, or if `define` has
-   * created the collection.
-   */
-  collection<KE extends Asked = undefined, VE extends Asked = undefined>(
-    name: string,
-    options?: CallEncodings<KE, VE>,
-  ): Results<As<K, KE>, As<V, VE>>[T]['collection'];
-  collection<CK extends K, CV extends V>(name: string): Results<CK, CV>[T]['collection'];
-  collection<CK, CV>(name: string, options: CollectionEncodings<K, V, CK, CV>): Results<CK, CV>[T]['collection'];
-  collection<CK, CV>(name: string, options: TypedEncodings<CK, CV>): Results<CK, CV>[T]['collection'];
 
   /** Returns the sorted names of the non-empty collections at this level, without their nested collections. */
   collections(): Returned<string[], T>;
@@ -319,7 +279,7 @@ export interface HandleCalls<
   recordEncodings(): Promise<void>;
 }
 
-/** The calls of a transaction of a database, a client or a plain collection. */
+/** The calls of a transaction of a database, a client or a plain collection. Each shape adds `in`. */
 export interface TransactionCalls<K, V, T extends Timing>
   extends
     Reads<K, V, T, 'transaction', Results<K, V>[T]['scan']>,
@@ -327,24 +287,6 @@ export interface TransactionCalls<K, V, T extends Timing>
     BufferedModify<K, V, T extends 'async' ? 'async' : 'either'> {
   /** True until the transaction starts to commit, is rolled back, expires or fails. */
   readonly isOpen: boolean;
-
-  /**
-   * Returns a view of this transaction that reads and writes the rows of a collection, or of a database that was opened
-   * with encodings. For a defined collection, the view is a `DefinedTransaction`. For an index, it has the calls of
-   * `IndexReads`.
-   * @example
-   * ```ts
-   * const users = db.collection('users');
-   * await db.transaction((txn) => {
-   *   txn.in(users).put('u1', { name: 'Ada' });
-   *   txn.add('user count', 1);
-   * });
-   * console.log(users.get('u1').name); // Ada
-   * ```
-   */
-  in<CK, CV, B extends ViewBox = [unknown]>(
-    place: Place<CK, CV> | HasView<B>,
-  ): ViewOf<B, Results<CK, CV>[T]['transaction']>;
 
   /**
    * Creates a savepoint that `rollbackTo` can return to.

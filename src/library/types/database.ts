@@ -8,7 +8,15 @@
 import type { AtomicInput, WriteOptions } from '../../base/arguments/types.js';
 import type { ScanOptions } from '../../engine/requests.js';
 import type { Decoded, Encoding, EncodingName, EncodingOf, Given } from '../encoding/encoding.js';
-import type { As, Asked, CallEncodings, Place, SomeEncodings } from '../encoding/types.js';
+import type {
+  As,
+  Asked,
+  CallEncodings,
+  CollectionEncodings,
+  Place,
+  SomeEncodings,
+  TypedEncodings,
+} from '../encoding/types.js';
 import type { SchemaInput, SchemaOutput, StandardSchema } from '../indexes/standard-schema.js';
 import type { DefineOptions } from '../indexes/types.js';
 import type { LockCalls } from '../locks/types.js';
@@ -29,7 +37,7 @@ import type {
 } from './defined.js';
 import type { Awaitable } from './overloads.js';
 import type { InFamily, RowDeleteOptions, RowPutOptions, TxnOptions, TxnUpdateOptions } from './shapes.js';
-import type { HasView, TakesOperations } from './view-types.js';
+import type { HasView, TakesOperations, ViewBox, ViewOf } from './view-types.js';
 
 export type { Awaitable, DatabaseRow, DatabaseScan, DatabaseSnapshot };
 
@@ -79,10 +87,23 @@ type WriteThatFitsItsCollection<K, V> =
   | (AnyWrite & { readonly in: Place<unknown, unknown> & { readonly batch?: never } });
 
 /** A transaction of an embedded database or a cluster. See docs/guides/transactions.md. */
-export interface DatabaseTransaction<K = Uint8Array, V = Uint8Array> extends TransactionCalls<K, V, 'either'> {}
+export interface DatabaseTransaction<K = Uint8Array, V = Uint8Array> extends TransactionCalls<K, V, 'either'> {
+  /** Returns a view of this transaction on a plain collection, a defined collection or an index. */
+  in<CK, CV, B extends ViewBox = [unknown]>(place: Place<CK, CV> | HasView<B>): ViewOf<B, DatabaseTransaction<CK, CV>>;
+}
 
 /** The methods that a database and its plain collections share. The adapters take this type. */
-export interface DatabaseRows<K = Uint8Array, V = Uint8Array> extends HandleCalls<K, V, 'either'> {
+export interface DatabaseRows<K = Uint8Array, V = Uint8Array>
+  extends HandleCalls<K, V, 'either', DatabaseTransaction<K, V>>, DefineCalls<ReadTiming> {
+  /** Returns a named key space, which inherits the encodings that `options` does not set. See `Db.collection`. */
+  collection<KE extends Asked = undefined, VE extends Asked = undefined>(
+    name: string,
+    options?: CallEncodings<KE, VE>,
+  ): DatabaseCollection<As<K, KE>, As<V, VE>>;
+  collection<CK extends K, CV extends V>(name: string): DatabaseCollection<CK, CV>;
+  collection<CK, CV>(name: string, options: CollectionEncodings<K, V, CK, CV>): DatabaseCollection<CK, CV>;
+  collection<CK, CV>(name: string, options: TypedEncodings<CK, CV>): DatabaseCollection<CK, CV>;
+
   /** Applies all operations atomically and in order. */
   batch<const P extends readonly unknown[]>(
     operations: readonly [...{ [I in keyof P]: WriteIn<P[I], K, V> }],

@@ -23,11 +23,13 @@ import type { Stats } from '../../engine/stats.js';
 import type { VersionsOptions } from '../../engine/txn/versions.js';
 import type { Given } from '../encoding/encoding.js';
 import type { RowFormat } from '../encoding/row-format.js';
-import type { As, Asked, CallEncodings, CollectionEncodings, TypedEncodings } from '../encoding/types.js';
+import type { As, Asked, CallEncodings, CollectionEncodings, Place, TypedEncodings } from '../encoding/types.js';
 import type { Page } from '../queries/page-types.js';
 import type { HandleCalls, TransactionCalls } from './calls.js';
+import type { DefineCalls } from './database.js';
 import type { OperationIn, OperationThatFitsItsCollection, OwnOperation } from './operations.js';
 import type { DbIterator, IteratorOptions, KeyRange, KeyVersion, PageOptions, Scan, ScanOptions } from './rows.js';
+import type { HasView, ViewBox, ViewOf } from './view-types.js';
 
 /** The method `iterator`. `Past` names the options that a transaction does not accept. */
 interface Iterates<K, V, Past extends string = never> {
@@ -51,7 +53,34 @@ interface Iterates<K, V, Past extends string = never> {
 }
 
 /** The methods that databases and collections share. */
-export interface RowCalls<K, V> extends HandleCalls<K, V, 'sync'>, Iterates<K, V> {
+export interface RowCalls<K, V>
+  extends HandleCalls<K, V, 'sync', Transaction<K, V>>, DefineCalls<'sync'>, Iterates<K, V> {
+  /**
+   * Returns a collection: a named key space with the same calls for rows, transactions, watches and locks. It inherits
+   * the encodings that `options` does not set. A collection is only a key prefix, so it needs no creating or closing.
+   * See docs/guides/encodings.md.
+   * @example
+   * ```ts
+   * const users = db.collection('users');
+   * const emails = db.collection('emails', { valueEncoding: 'utf8' });
+   * await db.batch([
+   *   { type: 'put', in: users, key: 'u1', value: { name: 'Ada' } },
+   *   { type: 'put', in: emails, key: 'ada@example.com', value: 'u1' },
+   * ]);
+   * console.log(emails.get('ada@example.com')); // u1
+   * console.log(db.has('u1')); // false
+   * ```
+   * @throws NOKV_INVALID if the name does not have 1 to 1,024 bytes, if an encoding is unknown, or if `define` has
+   * created the collection.
+   */
+  collection<KE extends Asked = undefined, VE extends Asked = undefined>(
+    name: string,
+    options?: CallEncodings<KE, VE>,
+  ): Collection<As<K, KE>, As<V, VE>>;
+  collection<CK extends K, CV extends V>(name: string): Collection<CK, CV>;
+  collection<CK, CV>(name: string, options: CollectionEncodings<K, V, CK, CV>): Collection<CK, CV>;
+  collection<CK, CV>(name: string, options: TypedEncodings<CK, CV>): Collection<CK, CV>;
+
   /**
    * Applies all operations atomically and in order, so the last write of a key wins. The keys and values are copied
    * before the call returns.
@@ -334,6 +363,22 @@ export interface Transaction<K = Uint8Array, V = Uint8Array>
   readonly commitSeq: number;
   /** The number of the transaction's scans and iterators that are open. @internal */
   readonly openScans: number;
+
+  /**
+   * Returns a view of this transaction that reads and writes the rows of a collection, or of a database that was opened
+   * with encodings. For a defined collection, the view is a `DefinedTransaction`. For an index, it has the calls of
+   * `IndexReads`.
+   * @example
+   * ```ts
+   * const users = db.collection('users');
+   * await db.transaction((txn) => {
+   *   txn.in(users).put('u1', { name: 'Ada' });
+   *   txn.add('user count', 1);
+   * });
+   * console.log(users.get('u1').name); // Ada
+   * ```
+   */
+  in<CK, CV, B extends ViewBox = [unknown]>(place: Place<CK, CV> | HasView<B>): ViewOf<B, Transaction<CK, CV>>;
 }
 
 /** The read methods of a database or collection in a worker thread. They behave like the same methods of `Db`. */

@@ -37,11 +37,8 @@ import type {
   TransactionPutOptions,
   TypedScanOptions,
 } from './cluster-options.js';
-import type { ClusterCollection, ClusterPage, ClusterSnapshot, TypedScan, TypedTransaction } from './cluster.js';
+import type { ClusterPage, ClusterSnapshot, TypedScan } from './cluster-reads.js';
 import type { DatabaseScan, DatabaseSnapshot } from './database-reads.js';
-import type { DatabaseCollection, DatabaseTransaction } from './database.js';
-import type { ReadTiming } from './defined.js';
-import type { Collection, Transaction } from './embedded.js';
 import type { Awaitable } from './overloads.js';
 import type {
   ClearOptions,
@@ -55,7 +52,7 @@ import type {
   ScanOptions,
 } from './rows.js';
 
-/** The results of the calls. `timing` is that of a defined collection. */
+/** The results of the calls. */
 export interface Results<K, V> {
   sync: {
     scan: Scan<K, V>;
@@ -63,9 +60,6 @@ export interface Results<K, V> {
     watch: Watch<Change<K, V>>;
     snapshot: Snapshot;
     savepoint: Savepoint;
-    transaction: Transaction<K, V>;
-    collection: Collection<K, V>;
-    timing: 'sync';
   };
   async: {
     scan: TypedScan<K, V>;
@@ -73,9 +67,6 @@ export interface Results<K, V> {
     watch: Watch<RowChange<K, V>>;
     snapshot: ClusterSnapshot;
     savepoint: Savepoint;
-    transaction: TypedTransaction<K, V>;
-    collection: ClusterCollection<K, V>;
-    timing: 'async';
   };
   either: {
     scan: DatabaseScan<K, V>;
@@ -83,9 +74,6 @@ export interface Results<K, V> {
     watch: Watch<Change<K, V>>;
     snapshot: DatabaseSnapshot;
     savepoint: object;
-    transaction: DatabaseTransaction<K, V>;
-    collection: DatabaseCollection<K, V>;
-    timing: ReadTiming;
   };
 }
 

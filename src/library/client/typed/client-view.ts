@@ -12,6 +12,7 @@ import type { NodeStatus } from '../../../cluster/rpc/messages/status.js';
 import type { CallOptions } from '../../encoding/call-options.js';
 import type { RunningCheck } from '../../encoding/encoding-record.js';
 import type { RowFormat } from '../../encoding/row-format.js';
+import type { MembersOf } from '../../handles/backend.js';
 import type { EncodingGuards } from '../../handles/encoding-guards.js';
 import { afterCheck, HandleView } from '../../handles/handle-view.js';
 import { type RootHost, RootTransaction } from '../../handles/root/root-rows.js';
@@ -21,6 +22,7 @@ import { notACollection } from '../../indexes/format/layout.js';
 import type { DecodedReads, IndexHost, PlainView } from '../../indexes/host.js';
 import type { LockHost } from '../../locks/host.js';
 import type { LiveHost } from '../../queries/feeds.js';
+import type { TypedTransaction } from '../../types/cluster.js';
 import type { ClusterClient } from '../cluster-client.js';
 import type { ClusterScan } from '../cluster-scan.js';
 import { DeferredRootWrites } from '../txn/root-commit.js';
@@ -28,6 +30,7 @@ import type { ClusterTransaction, RootWrites } from '../txn/transaction.js';
 import { CLUSTER_BACKEND } from './cluster-backend.js';
 import { guardsOf } from './record-store.js';
 import { rootHostOf } from './root-host.js';
+import type { TypedClient } from './typed-client.js';
 
 /**
  * The check of the recorded encodings takes a round trip. A call that stores no row runs beside that check, and its
@@ -169,7 +172,7 @@ export class ClientView extends HandleView<ClusterClient, ClusterTransaction> {
 }
 
 /** The handle that `connect` returns, with or without encodings. */
-export class OpenClient extends ClientView {
+export class OpenClient extends ClientView implements MembersOf<TypedClient<unknown, unknown>> {
   constructor(client: ClusterClient, format: RowFormat) {
     super(client, guardsOf(client).guarded(format));
   }
@@ -201,7 +204,10 @@ export function byteClientOf(handle: object): ClusterClient {
   return handle.client;
 }
 
-export class ClientTransactionView extends TransactionView<ClusterTransaction> {
+export class ClientTransactionView
+  extends TransactionView<ClusterTransaction>
+  implements MembersOf<TypedTransaction<unknown, unknown>>
+{
   readonly client: ClusterClient;
 
   constructor(client: ClusterClient, rows: ClusterTransaction, format: RowFormat) {

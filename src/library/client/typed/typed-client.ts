@@ -3,14 +3,8 @@
  */
 
 import type { NodeStatus } from '../../../cluster/rpc/messages/status.js';
-import type {
-  ClusterCalls,
-  ClusterScan,
-  ClusterTransaction,
-  ClusterWatch,
-  Named,
-  PastReads,
-} from '../../types/cluster.js';
+import type { ClusterScan, ClusterWatch } from '../../types/cluster-reads.js';
+import type { ClusterCalls, ClusterTransaction, Named, PastReads } from '../../types/cluster.js';
 
 /** The members that a client has in addition to those of a collection. */
 interface ClientCalls {
@@ -36,7 +30,6 @@ interface ClientCalls {
 interface ByteResults {
   scan: ClusterScan;
   watch: ClusterWatch;
-  transaction: ClusterTransaction;
 }
 
 /**
@@ -52,7 +45,7 @@ interface ByteResults {
  * @throws NOKV_CLOSED from every call after `close`.
  * @interface
  */
-export type ClusterClient = ClusterCalls<Uint8Array, Uint8Array, ByteResults> &
+export type ClusterClient = ClusterCalls<Uint8Array, Uint8Array, ClusterTransaction, ByteResults> &
   PastReads<Uint8Array, Uint8Array, ClusterScan> &
   ClientCalls;
 

@@ -3,7 +3,7 @@
 import type { Given } from '../../encoding/encoding.js';
 import type { RowFormat } from '../../encoding/row-format.js';
 import type { Page } from '../../queries/page-types.js';
-import type { TypedRow, TypedScan } from '../../types/cluster.js';
+import type { TypedRow, TypedScan } from '../../types/cluster-reads.js';
 import type { ClusterScan, Row } from '../cluster-scan.js';
 
 export type ByteScan = Pick<ClusterScan, 'next' | 'take' | 'seek' | 'close'> & AsyncIterable<Row>;
