@@ -77,7 +77,7 @@ function configOf([name, include]: [string, string[]]): TestProjectInlineConfigu
       setupFiles: ['test/support/cpu-time.ts', 'test/support/equal-bytes.ts', 'test/support/setup.ts'],
       // Without this cache, every project of every run would compile the sources again. An entry is named by the
       // content of its source.
-      experimental: { fsModuleCache: true },
+      fsModuleCache: true,
       testTimeout: timeout,
       hookTimeout: timeout,
       expect: { poll: { timeout: 30_000 } },

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { NodeAsyncContext } from '../../src/env/node-async-context.js';
 
-const turn = (): Promise<void> => new Promise(setImmediate);
+const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 it('gives each function its own tag and those of the functions around it', async () => {
   const context = new NodeAsyncContext();

@@ -127,4 +127,4 @@ try {
 clearInterval(timer);
 records.close();
 isDone = true;
-process.disconnect();
+process.disconnect?.();

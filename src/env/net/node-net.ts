@@ -4,7 +4,7 @@
  */
 
 import type { X509Certificate } from 'node:crypto';
-import type { LookupFunction, OnReadOpts, Server, Socket } from 'node:net';
+import type { BoundSocket, LookupFunction, OnReadOpts, Server, Socket } from 'node:net';
 import { basename, dirname, join } from 'node:path';
 import type {
   DialTls,
@@ -351,7 +351,8 @@ function attachReader(
   accept: Accept,
 ): void {
   const onread: OnReadOpts = readInto(input, outbox, () => handler);
-  const options = { handle, allowHalfOpen: true, onread };
+  // The constructor also accepts the handle of a connection, although its declaration names only a bound socket.
+  const options = { handle: handle as unknown as BoundSocket, allowHalfOpen: true, onread };
   // Input begins in a later turn: the handler is there by then.
   const descriptor = descriptorOf(handle);
   const socket = new SocketClass(options);

@@ -46,7 +46,8 @@ export type StartJob = (job: never, env: JobEnv) => Generator<void, unknown, voi
 
 /** The worker's end of the channel: a MessagePort, as far as it is used. */
 export interface JobPort {
-  postMessage(message: JobReply | JobLogLine, moved?: ArrayBuffer[]): void;
+  postMessage(message: JobReply | JobLogLine): void;
+  postMessage(message: JobReply, moved: ArrayBuffer[]): void;
   on(event: 'message', listener: (request: JobRequest) => void): unknown;
 }
 

@@ -13,7 +13,7 @@ import { seeds } from '../../support/depth.js';
 import { killAndReopen, type OpenedDb, openSim, reopen, rowsOf, text, TINY } from '../db-fixture.js';
 
 const IO_MS = 100;
-const turn = (): Promise<void> => new Promise(setImmediate);
+const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 const times = <T>(count: number, run: (i: number) => Promise<T>): Promise<T[]> =>
   Promise.all(Array.from({ length: count }, (_, i) => run(i)));
 const numberAt = (reads: Db | Transaction, key: string): number => Number(text(reads.get(key)) ?? 0);

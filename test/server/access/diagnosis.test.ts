@@ -75,7 +75,7 @@ describe('a user without any grant of keys', () => {
     const options = { env: world.clientEnv(), ...credentialsOf('watcher') };
     await world.pass(3000);
     const survey = await world.settled(ClusterSurveyor.asNode(world.addresses.join(), options).examine());
-    expect(diagnoseCluster(survey, {}).findings.filter(({ severity }) => severity === 'failure')).toEqual([]);
+    expect(diagnoseCluster(survey, {}).findings.filter(({ severity }) => severity === 'error')).toEqual([]);
     expect(survey.gaps).toEqual([]);
     expect(JSON.stringify(survey)).not.toContain('patient');
     const regions = reportRegions(await world.settled(world.admin(credentialsOf('watcher')).statuses()));

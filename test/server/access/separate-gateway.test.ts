@@ -31,7 +31,15 @@ it.each([
   onTestFinished(() => store.stop());
   const gateway = await startRedisNode({
     workdir: undefined,
-    cluster: { cluster: listen, secret, ignoresUsers },
+    cluster: {
+      cluster: listen,
+      secret,
+      ignoresUsers,
+      'secret-file': undefined,
+      'tls-ca': undefined,
+      'tls-cert': undefined,
+      'tls-key': undefined,
+    },
     address: { host: '127.0.0.1', port: 0 },
     password,
     appendFsync: 'always',

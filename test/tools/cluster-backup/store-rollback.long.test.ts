@@ -7,7 +7,7 @@ import { LogTruncator } from '../../../src/cluster/raftstore/lifecycle/log-trunc
 import { Store } from '../../../src/cluster/raftstore/store.js';
 import { connectAndBackUp } from '../../../src/tools/cluster-backup/backup-cluster.js';
 import type { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
-import { intercept, refusal } from '../../library/client/support/intercept.js';
+import { refusal } from '../../library/client/support/intercept.js';
 import { wrapMethod } from '../../support/patch.js';
 import { timesOf } from '../../support/simulated-cluster.js';
 import { utf8 } from '../../support/utf8.js';
