@@ -15,7 +15,7 @@ jobs:
     timeout-minutes: 90
     # .ci/run installs its programs only as root on Debian 12. The init process reaps the detached nodes of local clusters.
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       options: --init
     steps:
       - uses: actions/checkout@v5

@@ -8,11 +8,10 @@
  *               counted once.
  *   next        An application with Tailwind and static pages runs in "next dev" with an edit, and then as a standalone
  *               build.
- *   nuxt        An application runs as a production build. Nuxt needs Node 22 or later.
+ *   nuxt        An application runs as a production build.
  *   sveltekit   An application runs as a production build.
  *
- * Each production build writes a row, which a second build must read. The variable FRAMEWORKS_NODE names another Node
- * for the frameworks.
+ * Each production build writes a row, which a second build must read.
  *
  *   --only LIST   default pm2,next,nuxt,sveltekit
  */

@@ -2,17 +2,10 @@
  * Runs the recipes of docs/guides/frameworks.md in the real frameworks. The driver installs them from the npm registry.
  */
 
-import { spawnSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
 import { IS_FULL } from '../support/depth.js';
-import { has, hasLinux } from '../support/requires.js';
+import { hasLinux } from '../support/requires.js';
 import { DRIVER_TIMEOUT, POSITIVE, reportOf } from './run-driver.js';
-
-function hasNodeForNuxt(): boolean {
-  const node = process.env['FRAMEWORKS_NODE'] ?? process.execPath;
-  const { stdout } = spawnSync(node, ['--print', 'process.versions.node'], { encoding: 'utf8' });
-  return has('Node 22 or later, or its path in FRAMEWORKS_NODE', Number.parseInt(stdout) >= 22);
-}
 
 describe.runIf(IS_FULL)('the recipe', DRIVER_TIMEOUT, () => {
   if (!hasLinux()) return;
@@ -25,7 +18,7 @@ describe.runIf(IS_FULL)('the recipe', DRIVER_TIMEOUT, () => {
     expect(await reportOf('frameworks --only next')).toMatchObject({ next_static_pages: POSITIVE });
   });
 
-  it.runIf(hasNodeForNuxt())('for Nuxt keeps its rows across builds', async () => {
+  it('for Nuxt keeps its rows across builds', async () => {
     expect(await reportOf('frameworks --only nuxt')).toMatchObject({ nuxt_builds: 2 });
   });
 

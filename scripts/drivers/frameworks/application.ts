@@ -11,7 +11,6 @@ import { THIS_BUILD } from '../../lib/cluster-plan.js';
 import { check, codeOf, type Run, Violation } from '../chaos/run.js';
 
 const BLOCKS = blocksOf('docs/guides/frameworks.md').map(({ code }) => code);
-const NODE = process.env['FRAMEWORKS_NODE'] ?? process.execPath;
 
 /** Returns the command of the guide that starts with these words. */
 export function commandOf(start: string): string {
@@ -30,7 +29,7 @@ export class Application {
     this.path = join(run.home, name);
     this.env = {
       ...process.env,
-      PATH: `${dirname(NODE)}${delimiter}${process.env['PATH']}`,
+      PATH: `${dirname(process.execPath)}${delimiter}${process.env['PATH']}`,
       // Under vitest, these variables would make a framework build for tests.
       ...{ NODE_ENV: undefined, TEST: undefined, VITEST: undefined },
       ...{ NO_COLOR: '1', DO_NOT_TRACK: '1', npm_config_update_notifier: 'false' },
