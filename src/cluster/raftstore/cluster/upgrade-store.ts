@@ -10,6 +10,7 @@
  * the workdir of a killed node, and can be repeated after a crash.
  */
 
+import { borrowedEnv } from '../../../base/borrowed-env.js';
 import { type Env, SILENT_LOG } from '../../../base/env.js';
 import { NokvError } from '../../../base/errors.js';
 import { VERSIONS } from '../../../base/features.js';
@@ -98,8 +99,10 @@ export async function storedRecord(env: Env, workdir: string, engine: OpenOption
  */
 export async function refuseOutdatedWorkdir(env: Env, workdir: string, engine?: OpenOptions): Promise<void> {
   if (!needsCheck(readMode(env.fs, workdir))) return;
+  // The node needs its executor after this read has closed the database.
+  const readEnv = { ...borrowedEnv(env), log: SILENT_LOG };
   // The open for writing either repairs what makes this read fail, or reports it with a better hint.
-  const record = await storedRecord({ ...env, log: SILENT_LOG }, workdir, engine).catch(ignoreNokvError);
+  const record = await storedRecord(readEnv, workdir, engine).catch(ignoreNokvError);
   if (record !== undefined) refuseOutdated(record, workdir);
 }
 

@@ -104,6 +104,18 @@ it('marks the mode file at a start, and also starts if it cannot', async () => {
   expect(markOf()).toBe(4);
 });
 
+it.each([1, 'pd'] as const)(
+  'lets node %s flush after its first start on the workdir of release 0.10.0',
+  async (node) => {
+    const world = await startCluster({ stores: [1] });
+    await runOn(world, node, removeMark);
+    await world.restart(node);
+    const { db } = (node === 'pd' ? world.pd! : world.nodes.get(node)!).db;
+    await world.settled(db.commit([systemDelete(Uint8Array.of(255))], 'disk'));
+    await world.settled(db.flush());
+  },
+);
+
 it('does not upgrade a running store', async () => {
   const world = await startWithRow(new SimulatedCluster({ stores: [1], pdSize: 0 }));
   const upgrading = upgradeStore(world.storeEnvs.get(1)!, '/store', ENGINE);
