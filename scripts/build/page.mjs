@@ -11,13 +11,13 @@ const PAGES = [
   {
     folder: 'src/cluster/pd/ui',
     main: 'main.ts',
-    replaced: /[\\/]src[\\/]node[\\/]pd[\\/]page-files\.ts$/,
+    replaced: /[\\/]src[\\/]server[\\/]pd[\\/]page-files\.ts$/,
     output: 'page.json',
   },
   {
     folder: 'src/cli/data-browser/page',
     main: 'main.tsx',
-    replaced: /[\\/]src[\\/]ui[\\/]server[\\/]page-files\.ts$/,
+    replaced: /[\\/]src[\\/]cli[\\/]data-browser[\\/]server[\\/]page-files\.ts$/,
     output: 'browser-page.json',
   },
 ];
