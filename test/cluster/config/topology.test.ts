@@ -50,7 +50,7 @@ describe('regions of a topology', () => {
     const whole = { regionId: 1, start: undefined, end: undefined, storeIds: [1, 2, 3] };
     expect(regionsOf(parseWith({}))).toEqual([whole]);
     expect(regionsOf(parseWith({ regions: [] }))).toEqual([whole]);
-    expect(regionsOf(parseWith({ regions: [{ id: 1, peers }] }))).toEqual([{ ...whole, members: [1] }]);
+    expect(regionsOf(parseWith({ regions: [{ id: 1, peers }] }))).toEqual([{ ...whole, storeIds: [1] }]);
   });
 
   it('may be listed in any order, and have arbitrary bytes in their keys', () => {

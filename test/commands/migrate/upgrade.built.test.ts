@@ -7,6 +7,7 @@ import { releaseOf } from '../../../scripts/lib/releases.mjs';
 import { WORKDIR } from '../../engine/db-fixture.js';
 import { readGolden } from '../../engine/golden/released-files.js';
 import { suiteDirectory } from '../../env/temp-directory.js';
+import { freePorts } from '../../support/ports.js';
 import { nokv, ROOT } from '../support/spawn.js';
 
 const base = suiteDirectory();
@@ -25,14 +26,15 @@ it('raises the format, which a command that only reads has kept', () => {
   expect(nokv(['upgrade', ...place]).stdout).toBe('the workdir already has the newest format, 5\n');
 });
 
-it('raises the cluster version of a killed store, which serve has refused', () => {
+it('raises the cluster version of a killed store, which serve has refused', async () => {
+  const [port] = await freePorts(1);
   const { files } = readGolden(releaseOf('0.4'));
   for (const [path, content] of files.filter(([name]) => name.startsWith('/node-1/'))) {
     mkdirSync(dirname(join(base, path)), { recursive: true });
     writeFileSync(join(base, path), content);
   }
   const place = ['--workdir', join(base, 'node-1')];
-  const refused = nokv(['serve', ...place, '--store', '1', '--addr', '127.0.0.1:0', '--let-everybody-in']);
+  const refused = nokv(['serve', ...place, '--store', '1', '--addr', `127.0.0.1:${port}`, '--let-everybody-in']);
   expect(refused.stderr).toMatch(/cluster version 1/);
   expect(refused.stderr).toContain('nokv cluster upgrade');
   expect(nokv(['upgrade', ...place])).toMatchObject({
