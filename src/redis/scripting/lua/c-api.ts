@@ -36,8 +36,8 @@ export interface CApi {
   __wasm_call_ctors(): void;
   malloc(bytes: number): number;
   free(address: number): void;
-  stackSave(): number;
-  stackRestore(address: number): void;
+  emscripten_stack_get_current(): number;
+  _emscripten_stack_restore(address: number): void;
   setThrew(threw: number, value: number): void;
   luaL_newstate(): number;
   luaopen_base(state: number): number;

@@ -1,7 +1,7 @@
 /**
  * One WebAssembly instance of the interpreter, with its memory and its imports. The imports provide only longjmp,
- * memcpy, memory growth up to a limit, and the time check. Those for files and processes throw. The package's own
- * JavaScript is not used.
+ * memory growth up to a limit, and the time check. Those for files and processes throw. The package's own JavaScript
+ * is not used.
  *
  * Lua catches only a longjmp. Any other exception unwinds through all of Lua's frames, including pcall.
  */
@@ -91,7 +91,7 @@ export class Machine {
     this.words = new Int32Array(this.c.memory.buffer);
     this.#refuel();
     this.c.__wasm_call_ctors();
-    this.#emptyStack = this.c.stackSave();
+    this.#emptyStack = this.c.emscripten_stack_get_current();
     this.state = this.c.luaL_newstate();
   }
 
@@ -126,7 +126,7 @@ export class Machine {
 
   /** Resets the C stack and the fuel before a new call, because an exception may have left frames on the stack. */
   restart(): void {
-    this.c.stackRestore(this.#emptyStack);
+    this.c._emscripten_stack_restore(this.#emptyStack);
     this.#refuel();
   }
 
@@ -140,10 +140,6 @@ export class Machine {
       invoke_vii: (pointer, first, second) => this.#catchLongjmp(pointer, first, second),
       _emscripten_throw_longjmp: () => {
         throw LONGJMP;
-      },
-      emscripten_memcpy_js: (to, from, length) => {
-        this.heap.copyWithin(to, from, from + length);
-        this.spend(length >>> 4);
       },
       emscripten_resize_heap: (bytes) => this.#grow(bytes >>> 0),
       // This returns an error, so the C library starts without an environment.
@@ -161,11 +157,11 @@ export class Machine {
 
   #catchLongjmp(pointer: number, first: number, second: number): void {
     const { c, state } = this;
-    const stack = c.stackSave();
+    const stack = c.emscripten_stack_get_current();
     try {
       this.functionAt(pointer)(first, second);
     } catch (error) {
-      c.stackRestore(stack);
+      c._emscripten_stack_restore(stack);
       this.state = state;
       if (error !== LONGJMP) throw error;
       c.setThrew(1, 0);
