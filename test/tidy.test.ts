@@ -142,7 +142,7 @@ function sourceOf(entry: PackageEntry): string {
 
 /** Blanks the comments and the contents of strings, and keeps the line numbers. */
 function codeOf(text: string): string {
-  const scanner = ts.createSourceFile('x.ts', text, ts.ScriptTarget.ES2022, true);
+  const scanner = ts.createSourceFile('x.ts', text, ts.ScriptTarget.Latest, true);
   const blanked = text.split('');
   const blank = (start: number, end: number): void => {
     for (let i = start; i < end; i++) if (blanked[i] !== '\n') blanked[i] = ' ';
@@ -308,7 +308,7 @@ describe('package.json', () => {
 /** Names of the values, not the types, that a module exports. */
 function valuesOf(file: string): string[] {
   const names: string[] = [];
-  for (const statement of ts.createSourceFile(file, read(file), ts.ScriptTarget.ES2022).statements) {
+  for (const statement of ts.createSourceFile(file, read(file), ts.ScriptTarget.Latest).statements) {
     if (ts.isExportDeclaration(statement) && !statement.isTypeOnly) {
       if (statement.exportClause === undefined || !ts.isNamedExports(statement.exportClause)) continue;
       const values = statement.exportClause.elements.filter((element) => !element.isTypeOnly);

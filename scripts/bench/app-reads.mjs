@@ -31,8 +31,7 @@
  *
  *   --data LIST             logins, orders, or the path of a file with one JSON object per line; default logins,orders
  *   --better-sqlite3 PATH   the directory of that package, which is left out by default because it may need a compiler
- *   --rocksdb-js PATH       the directory of the package @harperfast/rocksdb-js, which needs Node 22 or later; left out
- *                           by default
+ *   --rocksdb-js PATH       the directory of the package @harperfast/rocksdb-js; left out by default
  *   --baseline PATH         another built checkout of NoKV, which then takes part too
  *   --engines LIST          default all
  *   --workloads LIST        default all; they always run in the order above

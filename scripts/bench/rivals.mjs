@@ -20,8 +20,7 @@
  *   --readers N         also measures NoKV with N reader threads
  *   --value-data KIND   random (default), or json, for which all engines use their default compression
  *   --against DIR       also measures another built checkout, on one thread, with owned gets and borrowed scans
- *   --rocksdb-js PATH   also measures RocksDB; the directory of the package @harperfast/rocksdb-js, which needs Node 22
- *                       or later
+ *   --rocksdb-js PATH   also measures RocksDB; the directory of the package @harperfast/rocksdb-js
  *   --without-go        leaves out Pebble and Badger
  *   --json              prints each table as one line of JSON
  *

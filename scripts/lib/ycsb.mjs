@@ -26,9 +26,6 @@ export function mustHaveGo() {
  */
 export function rocksDbJsOf({ 'rocksdb-js': path }) {
   if (path === undefined) return undefined;
-  if (Number.parseInt(process.versions.node, 10) < 22) {
-    throw new RangeError(`--rocksdb-js needs Node 22 or later, and this is ${process.version}`);
-  }
   if (existsSync(join(path, 'package.json')) && existsSync(join(path, 'dist/index.cjs'))) return resolve(path);
   throw new RangeError(
     `${path} is not the package: run "npm install @harperfast/rocksdb-js" in another directory, ` +

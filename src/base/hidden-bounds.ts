@@ -9,7 +9,6 @@
  * the placeholders for keys sees valid ranges without gaps.
  */
 
-import { groupBy } from './group-by.js';
 import { gapsBetween, type UserRange } from './key-range.js';
 
 export const HIDDEN_BOUND = '(hidden)';
@@ -40,7 +39,7 @@ export const hasHiddenBound = ({ start, end }: UserRange): boolean => isHiddenBo
 export function gapsBetweenRegions(ranges: readonly UserRange[]): UserRange[] {
   if (!ranges.some(hasHiddenBound)) return gapsBetween(ranges);
   if (ranges.some(({ start, end }) => tagOf(start) === undefined || tagOf(end) === undefined)) return [];
-  const byStart = groupBy(ranges, ({ start }) => tagOf(start));
+  const byStart = Map.groupBy(ranges, ({ start }) => tagOf(start));
   // This list of the ends that can be reached from the first key grows while the loop walks it.
   const reached: (Uint8Array | undefined)[] = [undefined];
   for (const bound of reached) {

@@ -20,8 +20,6 @@ export class NodeAsyncContext implements AsyncContext {
       return await storage.run(tags, fn);
     } finally {
       this.#running.delete(tag);
-      // Before Node 24, an enabled storage slows down every promise of the process.
-      if (this.#running.size === 0) storage.disable();
     }
   }
 

@@ -37,10 +37,8 @@ function limitBytes(): number {
 function addBallast(buffer: SharedArrayBuffer, residentBytes: number): void {
   const bytes = 2 * residentBytes;
   // V8 maps a resizable buffer directly from the operating system, so the ballast takes no resident memory.
-  // Node 20 has this constructor, but its type is declared only from ES2024 on.
-  const Resizable = ArrayBuffer as new (bytes: number, options: { readonly maxByteLength: number }) => ArrayBuffer;
   try {
-    ballast.set(buffer, new Resizable(bytes, { maxByteLength: bytes }));
+    ballast.set(buffer, new ArrayBuffer(bytes, { maxByteLength: bytes }));
   } catch (error) {
     // The address space is exhausted. V8 has already collected garbage before it gave up.
     if (!(error instanceof RangeError)) throw error;

@@ -73,5 +73,5 @@ export function platformFacts(): PlatformFacts {
   return { os: `${os.platform()} ${os.release()} ${process.arch}`, nodeVersion: process.version };
 }
 
-/** Such as "node v20.19.0 linux x64". */
+/** Such as "node v26.15.1 linux x64". */
 export const runtimeText = (): string => `node ${process.version} ${process.platform} ${process.arch}`;

@@ -5,12 +5,9 @@ import { typeError } from '../errors.js';
 /** A UTF-16 code unit takes at most this many bytes in UTF-8. */
 export const UTF8_BYTES_MAX = 3;
 
-/** `isWellFormed` came with ES2024; Node 20 has it. */
-type Text = string & { isWellFormed(): boolean };
-
 /** Returns true if the text has no lone surrogate. */
 export function isUtf8Text(text: string): boolean {
-  return (text as Text).isWellFormed();
+  return text.isWellFormed();
 }
 
 /**

@@ -19,14 +19,12 @@ export async function confirm(what: string, signal: AbortSignal, declined = 'Not
   const terminal = createInterface({ input: stdin, output: stderr });
   // The prompt reads Ctrl-C as a key, so the terminal sends no signal.
   terminal.on('SIGINT', () => process.emit('SIGINT', 'SIGINT'));
-  // Ctrl-D declines. Node 20 then leaves the question open, and later versions reject it.
-  const closed = new Promise<string>((resolve) => terminal.once('close', () => resolve('')));
   try {
-    const question = terminal.question(`${harmless(what)}? [y/N] `, { signal });
-    const answer = await Promise.race([closed, question]);
+    const answer = await terminal.question(`${harmless(what)}? [y/N] `, { signal });
     if (/^y(es)?$/i.test(answer.trim())) return;
   } catch (error) {
     signal.throwIfAborted();
+    // Ctrl-D rejects the question with an AbortError, and declines.
     if (!(error instanceof Error && error.name === 'AbortError')) throw error;
   } finally {
     terminal.close();

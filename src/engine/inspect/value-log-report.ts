@@ -4,7 +4,6 @@
  */
 
 import { IoError } from '../../base/errors.js';
-import { groupBy } from '../../base/group-by.js';
 import { decodeIndex, INDEX_NAME } from '../changes/index-file.js';
 import { type SegmentReport, valueLogGarbage } from '../compaction/gc-picker.js';
 import type { Finding } from '../corruption/findings.js';
@@ -38,7 +37,7 @@ export interface ReportedSegment {
 
 /** `inspection` has logs and value log open. */
 export function valueLogReport(inspection: Inspection, ratio: number): ValueLogReport {
-  const buckets = groupBy(segmentReports(inspection, ratio), ({ bucket }) => bucket);
+  const buckets = Map.groupBy(segmentReports(inspection, ratio), ({ bucket }) => bucket);
   return {
     workdir: inspection.workdir,
     ratio,

@@ -190,10 +190,5 @@ function newArena(dataBytes: number, indexBytes: number): Arena {
  * an index.
  */
 function systemMemory(bytes: number): SharedArrayBuffer {
-  // Node 20 has this constructor, but its type is declared only from ES2024 on.
-  const GrowableMemory = SharedArrayBuffer as new (
-    bytes: number,
-    options: { readonly maxByteLength: number },
-  ) => SharedArrayBuffer;
-  return new GrowableMemory(bytes, { maxByteLength: bytes });
+  return new SharedArrayBuffer(bytes, { maxByteLength: bytes });
 }

@@ -55,8 +55,8 @@ export class RowIterator implements IterableIterator<Row, void, void> {
   }
 }
 
-// From Node 22 on, the common prototype of all built-in iterators has helpers such as `map` and `toArray`.
-Object.setPrototypeOf(RowIterator.prototype, Object.getPrototypeOf(Object.getPrototypeOf([].values())) as object);
+// The common prototype of all built-in iterators has helpers such as `map` and `toArray`.
+Object.setPrototypeOf(RowIterator.prototype, Iterator.prototype);
 
 /**
  * Like RowIterator, but it waits for the disk in the thread pool, and yields to the event loop between chunks of rows.
@@ -131,7 +131,6 @@ export class AsyncRowIterator implements AsyncIterableIterator<Row, void, void> 
   }
 
   #resultOf(row: Row | undefined): Step {
-    // With the properties in this order, the V8 of Node 20 resolves a promise with the result faster.
     if (row !== undefined) return { value: row, done: false };
     this.#isDone = true;
     this.#scan.close();
@@ -144,7 +143,7 @@ export class AsyncRowIterator implements AsyncIterableIterator<Row, void, void> 
   }
 }
 
-// The common prototype of all asynchronous iterators has `Symbol.asyncDispose` from Node 24 on.
+// The common prototype of all asynchronous iterators has `Symbol.asyncDispose`. No global names it.
 Object.setPrototypeOf(
   AsyncRowIterator.prototype,
   Object.getPrototypeOf(Object.getPrototypeOf(async function* () {}.prototype)) as object,

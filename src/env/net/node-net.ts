@@ -136,11 +136,7 @@ async function tlsSocket(
   const options = { ...address, ...DIAL_OPTIONS, ...name, lookup };
   try {
     const { secureContext, own } = await clientContextOf(tls);
-    const socket = connect({ ...options, secureContext });
-    // In Node 20 and 22, tls.connect() ignores the options noDelay and keepAlive.
-    // Under Wine, keepalive on a socket that is not connected yet makes the connection fail.
-    socket.once('connect', () => socket.setKeepAlive(true));
-    return { socket: socket.setNoDelay(true), own };
+    return { socket: connect({ ...options, secureContext }), own };
   } catch (cause) {
     throw badCertificate('connect', cause);
   }

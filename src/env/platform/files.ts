@@ -33,9 +33,9 @@ export const HAS_DESCRIPTOR_PATHS: boolean = IS_LINUX;
 
 /**
  * True if an open file can hold on to its name. Windows neither replaces such a file nor moves a directory that
- * contains one (libuv, src/win/fs.c, fs__rename, which calls MoveFileExW). With Node 20, and on file systems without
- * POSIX deletion such as exFAT, a deleted file also stays in its directory until its last handle is closed, and every
- * use of its name fails with EPERM (fs__unlink_rmdir).
+ * contains one (libuv, src/win/fs.c, fs__rename, which calls MoveFileExW). On file systems without POSIX deletion
+ * such as exFAT, a deleted file also stays in its directory until its last handle is closed, and every use of its name
+ * fails with EPERM (fs__unlink_rmdir).
  */
 export const OPEN_FILES_HOLD_NAMES: boolean = IS_WINDOWS;
 

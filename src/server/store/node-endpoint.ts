@@ -2,7 +2,6 @@
 
 import type { TlsMaterial } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
-import { groupBy } from '../../base/group-by.js';
 import { FROZEN_PROBLEM, problemOf } from '../../cluster/raftstore/inspect/store-status.js';
 import { addressOf } from '../../cluster/rpc/address.js';
 import { alarmTexts } from '../../cluster/rpc/messages/alarm-text.js';
@@ -71,8 +70,9 @@ export const warningsOf = (node: ClusterNode): readonly string[] => alarmLines(n
 /** One line for each kind of alarm, which describes the oldest alarm of that kind. */
 function alarmLines({ store, regions }: ClusterNode, wanted: AlarmRule['severity']): string[] {
   const alarms = alarmTexts(store.options.storeId, regions.alarms.list).filter(({ severity }) => severity === wanted);
-  return [...groupBy(alarms, ({ kind }) => kind)].map(([kind, [first, ...others]]) => {
-    const more = others.length === 0 ? '' : ` (and ${others.length} more)`;
+  return [...Map.groupBy(alarms, ({ kind }) => kind)].map(([kind, own]) => {
+    const first = own[0] as (typeof own)[number];
+    const more = own.length === 1 ? '' : ` (and ${own.length - 1} more)`;
     return `${kind}: ${first.text}${more}. ${first.help}`;
   });
 }

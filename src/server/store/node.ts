@@ -247,8 +247,7 @@ export function pendingRecords(): {
   readonly records: Promise<RecordHolder>;
   readonly provide: (holder: RecordHolder) => void;
 } {
-  let provide: (holder: RecordHolder) => void = () => undefined;
-  const records = new Promise<RecordHolder>((resolve) => (provide = resolve));
+  const { promise: records, resolve: provide } = Promise.withResolvers<RecordHolder>();
   return { records, provide };
 }
 

@@ -83,7 +83,7 @@ ${tableHtml(machineTable(medians))}
 }
 
 /**
- * When and where: "Measured 2026-12-22 14:05 UTC: Node v20.20.2, linux x64, 2 x Xeon, 16 GiB". What is not known is
+ * When and where: "Measured 2026-12-22 14:05 UTC: Node v26.15.1, linux x64, 2 x Xeon, 16 GiB". What is not known is
  * left out.
  */
 function placeText(machine: JsonReport['machine']): string {

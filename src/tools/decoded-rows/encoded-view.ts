@@ -12,7 +12,7 @@ import { COLLECTIONS_MARK } from '../../library/encoding/collection-prefix.js';
 import { BYTES, type EncodingName } from '../../library/encoding/encoding.js';
 import { RowFormat } from '../../library/encoding/row-format.js';
 import { decodeUtf8 } from '../../library/encoding/utf8.js';
-import { compactJson, withLargeIntegers } from '../json-lines/json-text.js';
+import { compactJson } from '../json-lines/json-text.js';
 import { fieldBytes } from '../json-lines/row-line.js';
 import {
   type DecodedRow,
@@ -164,13 +164,9 @@ function shown(stored: Uint8Array, decoded: unknown, encoding: EncodingName): Ui
  */
 function withAllDigits(stored: Uint8Array, decoded: unknown): unknown {
   if (!mayHaveLargeInteger(stored)) return decoded;
-  // Node 20 gives a reviver no source text, so each such integer is wrapped in an object whose only name is a lone
-  // surrogate.
-  const json = withLargeIntegers(decodeUtf8(stored), (text) => `{"\ud800":"${text}"}`);
-  return JSON.parse(json, (_, value: unknown) => {
-    const text = (value as Record<string, unknown> | null)?.['\ud800'];
-    return typeof text === 'string' && /^-?\d+$/.test(text) ? BigInt(text) : value;
-  });
+  return JSON.parse(decodeUtf8(stored), (_, value: unknown, { source = '' }: { source?: string } = {}) =>
+    !Number.isSafeInteger(value) && /^-?\d+$/.test(source) ? BigInt(source) : value,
+  );
 }
 
 /** Looks for a long run of digits that is not a fraction. */

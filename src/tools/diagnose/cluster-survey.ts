@@ -1,6 +1,5 @@
 /** Builds the summary of a cluster for `nokv doctor` and `nokv top`, from the node statuses and PD's report. Pure. */
 
-import { groupBy } from '../../base/group-by.js';
 import { oneStatement } from '../../base/text/one-statement.js';
 import { wallMsOf } from '../../base/time/timestamp.js';
 import { REGION_BYTES } from '../../cluster/raftstore/admin/split.js';
@@ -286,7 +285,7 @@ function alarmsOf(statuses: Statuses): (Alarm & { readonly storeId: number })[] 
  */
 function stuckOperators(operators: readonly ReportedOperator[]): StalledRepair[] {
   const repairing = operators.filter(({ kind }) => REPAIRING_OPERATORS.includes(kind));
-  const byRegion = groupBy(repairing, ({ regionId }) => regionId);
+  const byRegion = Map.groupBy(repairing, ({ regionId }) => regionId);
   return [...byRegion].flatMap(([regionId, own]) => {
     const slow = own.find(({ state, tookMs }) => state === 'running' && tookMs >= STALLED_MS);
     if (slow !== undefined) return [{ regionId, reason: `PD's operator has been running for ${minutes(slow.tookMs)}` }];

@@ -109,14 +109,3 @@ export function* numbersIn(json: string): Generator<[text: string, start: number
     else yield [found[0], found.index];
   }
 }
-
-/** Replaces each integer that a double may not hold by the result of `replace`, which is JSON text. */
-export function withLargeIntegers(json: string, replace: (digits: string) => string): string {
-  let [result, from] = ['', 0];
-  for (const [text, start] of numbersIn(json)) {
-    if (!/^-?\d+$/.test(text) || Number.isSafeInteger(Number(text))) continue;
-    result += json.slice(from, start) + replace(text);
-    from = start + text.length;
-  }
-  return result + json.slice(from);
-}

@@ -26,8 +26,6 @@ it('a node certificate names its hosts and loopback, and a client certificate it
   for (const name of ['db1.example.com', 'localhost']) expect(ofNode.checkHost(name)).toBe(name);
   for (const ip of ['10.0.0.1', 'fd00::1', '127.0.0.1', '::1']) expect(ofNode.checkIP(ip)).toBe(ip);
   expect([ofNode.keyUsage, ofClient.keyUsage]).toEqual([[SERVER_AUTH, CLIENT_AUTH], [CLIENT_AUTH]]);
-  // In Node 20, toLegacyObject breaks node:tls for the rest of the process unless that module is loaded already.
-  await import('node:tls');
   expect([ofNode, ofClient].map((one) => one.toLegacyObject().subject.CN)).toEqual(['node:db1.example.com', '#a,b=c']);
   expect(Date.parse(ofNode.validTo)).toBe(node.expires_ms);
 });

@@ -110,7 +110,7 @@ describe('RowCache', () => {
     }
   });
 
-  it('has an index that fits into a typed array of Node 20, even with the largest budget', () => {
+  it('has an index below 4 GiB, even with the largest budget', () => {
     expect(rowIndexBytes(2 ** 40)).toBeLessThan(2 ** 32);
     expect(rowIndexBytes(2 ** 40)).toBeGreaterThan(1.99 * rowIndexBytes(2 ** 35));
   });

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { TLSSocket } from 'node:tls';
+import { connect as connectTcp } from 'node:net';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { type ClientTls, SILENT_LOG, type TlsMaterial } from '../../../src/base/env.js';
 import { serveRpc } from '../../../src/cluster/rpc/net/server.js';
@@ -100,11 +100,19 @@ describe('a failed dial', () => {
 
 it("turns off Nagle's algorithm on a TLS connection", async () => {
   const { port } = await serve({ cert, key });
-  const setNoDelay = vi.spyOn(TLSSocket.prototype, 'setNoDelay');
+  // Node passes the option to the native TCP handle, whose class only an open socket reveals.
+  type Handle = { setNoDelay(isOn: boolean): void; getpeername(address: object): void };
+  const probe = connectTcp(port, '127.0.0.1');
+  const setNoDelay = vi.spyOn(Object.getPrototypeOf(Reflect.get(probe, '_handle')) as Handle, 'setNoDelay');
+  probe.destroy();
   onTestFinished(() => setNoDelay.mockRestore());
   let remotePorts: unknown[] = [];
   await netOf(toLoopback).dial({ host: 'localhost', port }, { ca: cert }, 60_000, (connection) => {
-    remotePorts = setNoDelay.mock.contexts.map((socket) => (socket as TLSSocket).remotePort);
+    remotePorts = setNoDelay.mock.contexts.map((handle) => {
+      const peer: { port?: number } = {};
+      (handle as Handle).getpeername(peer);
+      return peer.port;
+    });
     onTestFinished(() => connection.destroy());
     return handler;
   });

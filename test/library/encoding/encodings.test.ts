@@ -11,10 +11,6 @@ const roundTrip = (encoding: Encoding, value: unknown): unknown => {
 
 const JSON_VALUES = [null, true, 0, -1.5, 'ü😀', '', [], [1, [2]], {}, { a: { b: [null] } }];
 
-/** Stands in for the class that Node has from version 24 on. */
-class Float16Array extends Uint16Array {}
-Object.defineProperty(Float16Array.prototype, Symbol.toStringTag, { value: 'Float16Array' });
-
 describe('msgpack', () => {
   const more = [
     undefined,

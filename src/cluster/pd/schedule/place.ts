@@ -3,7 +3,6 @@
  * the least data.
  */
 
-import { groupBy } from '../../../base/group-by.js';
 import { MIB } from '../../../base/limits.js';
 import type { PlannedRegion, PlannedStore, Plan } from './plan.js';
 import type { StoreInfo } from './snapshot.js';
@@ -67,7 +66,7 @@ export function keepsFaultTolerance(plan: Plan, region: PlannedRegion, from: num
 
 /** True if the loss of some host leaves these voters without a majority. */
 function dependsOnOneHost(voters: readonly StoreInfo[]): boolean {
-  return [...groupBy(voters, hostOf).values()].some(({ length }) => 2 * length >= voters.length);
+  return [...Map.groupBy(voters, hostOf).values()].some(({ length }) => 2 * length >= voters.length);
 }
 
 /**

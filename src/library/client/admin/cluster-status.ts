@@ -1,7 +1,6 @@
 /** Combines the statuses of a cluster's nodes into a view of its regions and their leaders. Pure. */
 
 import { NokvError } from '../../../base/errors.js';
-import { groupBy } from '../../../base/group-by.js';
 import { compareStarts } from '../../../base/key-range.js';
 import type { NodeStatus, RegionStatus, SnapshotStatus } from '../../../cluster/rpc/messages/status.js';
 import { Routes } from '../routing/routes.js';
@@ -109,7 +108,7 @@ export function observedRegions(statuses: Statuses): readonly ObservedRegion[] {
   const all = answeredNodes(statuses).flatMap(({ address: node, status: { storeId, regions } }) =>
     regions.map((status) => ({ node, storeId, status })),
   );
-  const byRegion = groupBy(all, ({ status }) => status.regionId);
+  const byRegion = Map.groupBy(all, ({ status }) => status.regionId);
   const regions = [...byRegion].map(([regionId, replicas]): ObservedRegion => {
     const best = replicas.reduce((a, b) => (isMoreRecent(b.status, a.status) ? b : a));
     return { regionId, best, replicas };

@@ -7,7 +7,6 @@
  */
 
 import { NokvError } from '../../../base/errors.js';
-import { groupBy } from '../../../base/group-by.js';
 import type { Call } from '../../../cluster/rpc/messages/calls.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
 import type { AdminSession } from './admin-session.js';
@@ -39,7 +38,7 @@ export async function probeRegions(
   session: AdminSession,
   targets: readonly ProbeTarget[],
 ): Promise<ReadonlyMap<number, string>> {
-  const byNode = groupBy(targets, ({ leader }) => leader.node);
+  const byNode = Map.groupBy(targets, ({ leader }) => leader.node);
   const failures = new Map<number, string>();
   await Promise.all([...byNode.values()].map((own) => probeStore(session, own, failures)));
   return failures;

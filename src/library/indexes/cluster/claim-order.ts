@@ -21,8 +21,8 @@ export class ClaimOrder {
    */
   run(commit: (mayCommit: MayCommit) => Promise<void>): Promise<void> {
     const predecessor = this.#declared;
-    let pass!: (after: Promise<void>) => void;
-    this.#declared = new Promise((resolve) => (pass = resolve));
+    const { promise: declared, resolve: pass } = Promise.withResolvers<void>();
+    this.#declared = declared;
     let earlier: Promise<void>[] | undefined;
     const mayCommit: MayCommit = async (claims) => {
       if (earlier !== undefined) return true;

@@ -54,8 +54,8 @@ export class TsResolver {
     const listed = new Map<number, string>();
     let failure: unknown;
     let isOver = false;
-    let end = (): void => undefined;
-    const ended = new Promise<void>((resolve) => (end = resolve));
+    const { promise: ended, resolve } = Promise.withResolvers<void>();
+    const end = (): void => resolve();
     let resolved: ResolvedTs | undefined;
 
     const poll = async (address: string): Promise<void> => {

@@ -1,14 +1,13 @@
 /** Turns the alarms of nodes into the doctor's findings, one for each kind. The id of a finding is that kind. */
 
-import { groupBy } from '../../../base/group-by.js';
 import { formatDuration } from '../../../base/text/units.js';
 import type { AlarmText } from '../../../cluster/rpc/messages/alarm-text.js';
 import type { Finding } from './diagnosis.js';
 
 /** `cluster` is the value of `--cluster` and the other connection flags. Without it, the findings have no commands. */
 export function alarmFindings(alarms: readonly AlarmText[], cluster?: string): Finding[] {
-  return [...groupBy(alarms, ({ kind }) => kind)].map(([kind, own]): Finding => {
-    const { severity, meaning, help, commands } = own[0];
+  return [...Map.groupBy(alarms, ({ kind }) => kind)].map(([kind, own]): Finding => {
+    const { severity, meaning, help, commands } = own[0] as (typeof own)[number];
     return {
       id: kind,
       severity: severity === 'failure' ? 'error' : 'warning',

@@ -60,8 +60,7 @@ const scanBesideUpdates: Drill = async (side) => {
 const largeWriteBesideScripts: Drill = async (side, random) => {
   const env = withLargeWrites(side, random);
   const slots = new WorkerSlots(env.clock);
-  let endScripts = (): void => undefined;
-  const computing = new Promise<void>((resolve) => (endScripts = resolve));
+  const { promise: computing, resolve: endScripts } = Promise.withResolvers<void>();
   await side.startGateway(env, (cluster) => {
     const worker = inlineWorkers(env, cluster);
     const run = async (input: Uint8Array, isSlow: boolean): Promise<Uint8Array | undefined> => {
