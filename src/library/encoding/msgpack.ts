@@ -39,6 +39,13 @@ const MARKED_TEXT_TYPE = 0x55;
  */
 const ERROR_TYPE = 0x65;
 /**
+ * MessagePack's extension type of a date. msgpackr keeps its reader under the unsigned number 255, so an extension with
+ * this number writes the same type byte and leaves that reader in place.
+ */
+const TIMESTAMP_TYPE = -1;
+/** From this time on, in the year 2106, the seconds of a date need more than 32 bits. */
+const LATE_DATE_MS = 2 ** 32 * 1000;
+/**
  * The views that msgpackr has a type code for. It writes any other, such as a Float16Array, with a code that it cannot
  * read.
  */
@@ -82,6 +89,21 @@ addExtension({
   unpack: (bytes) => Buffer.from(bytes).toString(),
 });
 
+/**
+ * A date from LATE_DATE_MS on, as a timestamp of 96 bits; on disk, frozen. msgpackr would use 64 bits until the year
+ * 2514, and a conditional write would then find the bytes of a stored row different from those of an equal value.
+ */
+class LateDate {
+  readonly bytes = Buffer.alloc(12);
+
+  constructor(ms: number) {
+    this.bytes.writeUInt32BE((ms % 1000) * 1_000_000);
+    this.bytes.writeBigInt64BE(BigInt(ms) / 1000n, 4);
+  }
+}
+
+addExtension({ Class: LateDate, type: TIMESTAMP_TYPE, pack: (date: LateDate) => date.bytes });
+
 /** The wrapper that represents an error during encoding. */
 class PackedError {
   readonly fields: readonly unknown[];
@@ -108,6 +130,8 @@ addExtension({
 
 const packr = new Packr({
   ...{ useRecords: false, variableMapSize: true, moreTypes: true, copyBuffers: true },
+  // `packable` has called each `toJSON` that counts. msgpackr would store a subclass of Date that has its own as text.
+  useToJSON: false,
 });
 
 /** `Coder.encode` explains `hasSchema`. @throws LostContentError; RangeError if the value is cyclic or too large */
@@ -269,6 +293,7 @@ function packableBuiltIn(value: object): object | undefined {
   if (isDate(value)) {
     const loss = lossOfDate(value);
     if (loss !== undefined) throw loss;
+    if (value.getTime() >= LATE_DATE_MS) return new LateDate(value.getTime());
     // eslint-disable-next-line no-restricted-globals -- a value of the caller, not the time
     return value instanceof Date ? value : new Date(value);
   }
