@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { pipeline } from 'node:stream';
-import { load } from 'js-yaml';
+import { CORE_SCHEMA, load, mergeTag } from 'js-yaml';
 import { asUser, blocksOf, eventually, read } from './testbed.mjs';
 
 /** The id of the user `node`, as which the image runs. */
@@ -24,7 +24,8 @@ export async function runCompose(testbed) {
   const text = read('deploy/compose/compose.yaml')
     .replaceAll(/\$\{\w+:-([^}]*)\}/g, '$1')
     .replaceAll('$$', () => '$');
-  const services = Object.values(load(text).services);
+  // The file uses merge keys, which the default schema leaves as properties named `<<`.
+  const services = Object.values(load(text, { schema: CORE_SCHEMA.withTags(mergeTag) }).services);
   for (const service of services) service.machine = await testbed.addMachine(service.hostname);
   for (const { machine, volumes, ports, entrypoint, command, environment } of services) {
     const [source, target] = volumes[0].split(':');
