@@ -2,7 +2,7 @@
 const { run } = await import('../dist/bundle/run.js').catch(async (error) => {
   const { default: explain } = await import('../entry/missing.cjs');
   const told = explain(error);
-  if (told === error) throw error;
+  if (!told.message.startsWith('Cannot load nokv:')) throw error;
   process.stderr.write(`Error: ${told.message}\n`);
   process.exit(1);
 });

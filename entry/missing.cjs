@@ -4,11 +4,9 @@ const { join } = require('node:path');
 
 /**
  * What to tell in the place of `error`, which came from loading a file below dist/; the same error when it says it all.
+ * The built code refuses an older Node itself (scripts/lib/node-version.mjs), so this file must run there too.
  */
 module.exports = function explain(error) {
-  if (typeof process.getBuiltinModule !== 'function') {
-    return because(`it needs Node 20.19 or later (not 21, nor 22 before 22.3); this is ${process.version}`);
-  }
   if (existsSync(join(__dirname, '..', 'dist'))) return error;
   if (existsSync(join(__dirname, '..', 'scripts', 'build.mjs'))) {
     return because('it is not built yet; run "npm run build"');

@@ -8,6 +8,7 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { NODE_MAJOR } from './lib/node-version.mjs';
 import { ROOT } from './lib/nokv.mjs';
 import { flagsOf } from './lib/usage.mjs';
 
@@ -38,8 +39,8 @@ function exitUnlessDone({ status, error }) {
   if (status !== 0) process.exit(status ?? 1);
 }
 
-if (typeof process.getBuiltinModule !== 'function') {
-  console.error(`NoKV needs Node 20.19 or later (not 21, nor 22 before 22.3), but this is ${process.version}.`);
+if (Number.parseInt(process.versions.node) < NODE_MAJOR) {
+  console.error(`NoKV needs Node ${NODE_MAJOR} or later, but this is ${process.version}.`);
   process.exit(1);
 }
 const options = { cwd: ROOT, stdio: 'inherit' };

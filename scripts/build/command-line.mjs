@@ -8,6 +8,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Plugin } from '@oclif/core/config';
 import { build } from 'esbuild';
+import { NODE_TARGET } from '../lib/node-version.mjs';
 import { filesBelow } from './files.mjs';
 
 /** Returns the entry points: the main program and each command. */
@@ -174,7 +175,7 @@ export async function buildCommandLine(root, { plugins, ...options }) {
     splitting: true,
     format: 'esm',
     platform: 'node',
-    target: 'node20.19',
+    target: NODE_TARGET,
     legalComments: 'none',
     sourcemap: true,
     sourcesContent: false,

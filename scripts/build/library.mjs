@@ -9,6 +9,7 @@
 import { isBuiltin } from 'node:module';
 import { join } from 'node:path';
 import { build } from 'esbuild';
+import { NODE_CHECK, NODE_TARGET } from '../lib/node-version.mjs';
 
 /** Packages in CommonJS call `require`, which ES modules have not; what `import` names stays as it is. */
 const requiredBuiltins = {
@@ -40,7 +41,7 @@ export function libraryOptions(root, options) {
     bundle: true,
     format: 'esm',
     platform: 'node',
-    target: 'node20.19',
+    target: NODE_TARGET,
     legalComments: 'none',
     metafile: true,
     logLevel: 'warning',
@@ -55,6 +56,7 @@ export async function buildLibrary(root, options) {
     ...libraryOptions(root, options),
     entryPoints: LIBRARY_ENTRIES,
     inject: [join(root, 'scripts/build/text-classes.mjs')],
+    banner: { js: NODE_CHECK },
     chunkNames: 'chunk-[hash]',
     splitting: true,
     outdir: 'dist',

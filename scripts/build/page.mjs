@@ -37,7 +37,7 @@ async function buildPage(root, { folder, main }) {
     bundle: true,
     format: 'iife',
     platform: 'browser',
-    target: 'es2022',
+    target: 'es2025',
     minify: true,
     legalComments: 'none',
     logLevel: 'warning',

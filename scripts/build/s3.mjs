@@ -5,6 +5,7 @@
  */
 
 import { build } from 'esbuild';
+import { NODE_TARGET } from '../lib/node-version.mjs';
 import { builtinsOfProcess } from './worker.mjs';
 
 const ENTRY = /[\\/]src[\\/]env[\\/]s3[\\/]sdk\.ts$/;
@@ -59,7 +60,7 @@ export async function buildS3(root) {
     bundle: true,
     format: 'esm',
     platform: 'node',
-    target: 'node20.19',
+    target: NODE_TARGET,
     mainFields: ['module', 'main'],
     conditions: ['module'],
     minifySyntax: true,

@@ -20,6 +20,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { build } from 'esbuild';
+import { NODE_TARGET } from '../lib/node-version.mjs';
 import { ROOT } from '../lib/nokv.mjs';
 import { flagsOf } from '../lib/usage.mjs';
 import { copyWorkdir } from './crash/copy-workdir.mjs';
@@ -81,7 +82,7 @@ await build({
   splitting: true,
   format: 'esm',
   platform: 'node',
-  target: 'node20',
+  target: NODE_TARGET,
   external: ['fs-native-extensions', 'lz4-napi'],
   logLevel: 'warning',
 });

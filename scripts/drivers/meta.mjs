@@ -11,6 +11,7 @@
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { build } from 'esbuild';
+import { NODE_TARGET } from '../lib/node-version.mjs';
 import { ROOT } from '../lib/nokv.mjs';
 import { answerHelp, orUsage } from '../lib/usage.mjs';
 
@@ -24,7 +25,7 @@ await build({
   bundle: true,
   format: 'esm',
   platform: 'node',
-  target: 'node20',
+  target: NODE_TARGET,
   sourcemap: true,
   external: ['fs-native-extensions', 'lz4-napi'],
   logLevel: 'warning',

@@ -17,6 +17,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { register } from 'tsx/esm/api';
+import { NODE_TARGET } from '../lib/node-version.mjs';
 import { flagsOf, orUsage } from '../lib/usage.mjs';
 
 const SEEDS = 20;
@@ -66,7 +67,7 @@ async function firstFailure({ scenario, seed, stormMs = STORM_MS }, edits) {
   try {
     const outfile = join(dir, 'sim.mjs');
     const stdin = { contents: ENTRY, resolveDir: root };
-    const format = { bundle: true, platform: 'node', format: 'esm', target: 'node20' };
+    const format = { bundle: true, platform: 'node', format: 'esm', target: NODE_TARGET };
     await build({ stdin, outfile, ...format, plugins: [withBug], logLevel: 'error' });
     const seeds = seed === undefined ? SEEDS : 1;
     const settings = { scenario, seed: seed ?? Number(flags.seed), seeds, stormMs };

@@ -7,6 +7,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import { createContext, runInContext, runInNewContext } from 'node:vm';
 import { buildSync } from 'esbuild';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { NODE_TARGET } from '../../scripts/lib/node-version.mjs';
 import type { Db } from '../../src/engine/db.js';
 import type { OpenOptions } from '../../src/engine/options.js';
 import { ROOT, runNode } from '../commands/support/spawn.js';
@@ -136,7 +137,7 @@ function runInOtherRealm(globals: object): ReturnType<typeof run> {
     bundle: true,
     platform: 'node',
     format: 'cjs',
-    target: 'node20',
+    target: NODE_TARGET,
     write: false,
     logLevel: 'error',
     define: { 'import.meta.url': '""' },

@@ -2,12 +2,13 @@ import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import { buildSync } from 'esbuild';
 import { describe, expect, it } from 'vitest';
+import { NODE_TARGET } from '../../scripts/lib/node-version.mjs';
 
 const { outputFiles } = buildSync({
   entryPoints: [fileURLToPath(new URL('../../src/env/workers/worker-garbage.ts', import.meta.url))],
   write: false,
   format: 'esm',
-  target: 'node20',
+  target: NODE_TARGET,
 });
 const MODULE = `data:text/javascript,${encodeURIComponent(outputFiles[0]?.text ?? '')}`;
 const THREADS = 4;

@@ -12,7 +12,7 @@ async function withRollup(format, file) {
 function withWebpack(output, experiments = {}) {
   const input = {
     mode: 'production',
-    target: 'node20',
+    target: 'node26',
     context: process.cwd(),
     entry: './app.mjs',
   };

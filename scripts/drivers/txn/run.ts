@@ -15,6 +15,7 @@ import { Counts } from '../../../src/tools/sim/counts.js';
 import { Bank } from '../../../src/tools/sim/workloads/bank.js';
 import { Transactor } from '../../../src/tools/sim/workloads/transactor.js';
 import { QUIET_ENV } from '../../lib/cluster.js';
+import { NODE_TARGET } from '../../lib/node-version.mjs';
 import { check, type Run } from '../chaos/run.js';
 import { Testbed } from '../chaos/testbed.js';
 import { Clients, type ClientsSettings } from './clients.js';
@@ -136,7 +137,7 @@ async function buildClient(home: string): Promise<string> {
     bundle: true,
     format: 'esm',
     platform: 'node',
-    target: 'node20.19',
+    target: NODE_TARGET,
     sourcemap: 'inline',
     sourcesContent: false,
     logLevel: 'warning',
