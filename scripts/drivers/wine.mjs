@@ -36,5 +36,4 @@ const prefix = new WinePrefix();
 process.on('exit', () => prefix.remove());
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(1));
 prefix.boot();
-if (isInCopy) prefix.addProcessPrng();
 process.exitCode = await prefix.run(resolve(node), args, cwd);

@@ -2,7 +2,7 @@
 
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 
@@ -22,21 +22,9 @@ export class WinePrefix {
     LANG: 'C.UTF-8',
   };
 
-  /** The first command installs the prefix. Wine 8 reports Windows 7 by default, on which Node refuses to start. */
+  /** The first command installs the prefix. Node needs Windows 10 or later. */
   boot() {
     execFileSync('wine', ['winecfg', '-v', 'win10'], { env: this.#env, stdio: 'ignore' });
-  }
-
-  /**
-   * Programs in Go and Rust import ProcessPrng, which Wine 8 lacks. This links a library that forwards it to
-   * RtlGenRandom.
-   */
-  addProcessPrng() {
-    const library = join(this.#folder, 'drive_c/windows/system32/bcryptprimitives.dll');
-    if (existsSync(library)) return;
-    const definition = join(this.#folder, 'bcryptprimitives.def');
-    writeFileSync(definition, 'LIBRARY bcryptprimitives.dll\nEXPORTS\nProcessPrng = advapi32.SystemFunction036\n');
-    execFileSync('ld', ['-m', 'i386pep', '--shared', '-e', '0', definition, '-o', library]);
   }
 
   /**
