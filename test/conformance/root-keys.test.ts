@@ -50,6 +50,8 @@ describe.each(FORMS)('the root in %s', (name) => {
     it(title, async () => {
       const cuts = [storedKey(['notes'], 'n2')];
       const form = await (name === 'a cluster' ? startClusterForm({ stores: [1], cuts }) : startEmbedded(name));
+      // The store starts before PD. A region that writes without PD would refuse the snapshots of that time.
+      if (name === 'a cluster') (await form.settled(Promise.resolve(form.db.snapshot()))).close();
       await form.settled(body(form));
     });
 

@@ -6,9 +6,10 @@ import { SimSocket } from '../../../src/tools/sim/net/socket.js';
 import { startCluster, timesOf } from '../../support/simulated-cluster.js';
 
 /** Returns the costs of one transaction that reads and writes a row in each of two regions, which one store leads. */
-async function costsOf(callers: number, rounds: number) {
+async function costsOf(callers: number, rounds: number, seed: number) {
   const times = timesOf(200);
   const world = await startCluster({
+    seed,
     cuts: ['m'],
     times,
     pd: { schedule: { isBalancing: false } },
@@ -35,6 +36,7 @@ async function costsOf(callers: number, rounds: number) {
   const sends = vi.spyOn(PeerTransport.prototype, 'send');
   const writes = vi.spyOn(SimSocket.prototype, 'write');
   onTestFinished(() => void vi.restoreAllMocks());
+  for (const spy of [sends, writes]) spy.mockClear();
   await world.settled(run(rounds));
   const each = (count: number): number => count / (callers * rounds);
   const sockets = writes.mock.contexts as SimSocket[];
@@ -48,13 +50,16 @@ async function costsOf(callers: number, rounds: number) {
 }
 
 // Each bound lies slightly above today's count, so one further message or write of a lone transaction exceeds it.
+// How many messages concurrent callers share varies threefold with the seed, so their bounds apply to a mean.
 it.each([
-  { callers: 1, rounds: 20, raftMessages: 25, leaderWrites: 15.5, clientWrites: 4.25 },
-  { callers: 32, rounds: 8, raftMessages: 1.2, leaderWrites: 0.8, clientWrites: 0.35 },
+  { callers: 1, rounds: 20, seeds: 1, raftMessages: 25, leaderWrites: 15.5, clientWrites: 4.25 },
+  { callers: 32, rounds: 8, seeds: 6, raftMessages: 2.7, leaderWrites: 1.65, clientWrites: 0.53 },
 ])('a transaction across regions stays cheap with $callers callers', async (bounds) => {
-  const costs = await costsOf(bounds.callers, bounds.rounds);
+  const costs = [];
+  for (let seed = 1; seed <= bounds.seeds; seed++) costs.push(await costsOf(bounds.callers, bounds.rounds, seed));
   for (const name of ['raftMessages', 'leaderWrites', 'clientWrites'] as const) {
-    expect(costs[name], name).toBeGreaterThan(0);
-    expect(costs[name], name).toBeLessThanOrEqual(bounds[name]);
+    const mean = costs.reduce((sum, cost) => sum + cost[name], 0) / costs.length;
+    expect(mean, name).toBeGreaterThan(0);
+    expect(mean, name).toBeLessThanOrEqual(bounds[name]);
   }
 });

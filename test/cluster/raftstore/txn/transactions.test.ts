@@ -102,17 +102,23 @@ describe('a region that cannot reach PD', () => {
   });
 
   it('does the same after an election', async () => {
-    await using two = await new TwoRegions(6).start();
-    await two.write('a', '1');
-    const seen = await two.timestamp();
-    expect(await two.read('a', seen)).toBe('1');
-    two.pd.isAway = true;
-    two.group.kill(two.group.leader(1)?.store.options.storeId ?? 0);
-    expect(await two.write('a', '2')).toBe('done');
-    two.pd.isAway = false;
-    await two.group.pass(1_000);
-    // At that timestamp the key had 1, and no write may change that.
-    expect(await two.read('a', seen)).toBe('NOKV_CONFLICT');
-    expect(await two.read('a', await two.timestamp())).toBe('2');
+    const results = new Set<string>();
+    for (let seed = 1; seed <= 8; seed++) {
+      await using two = await new TwoRegions(seed).start();
+      await two.write('a', '1');
+      const seen = await two.timestamp();
+      expect(await two.read('a', seen)).toBe('1');
+      two.pd.isAway = true;
+      two.group.kill(two.group.leader(1)?.store.options.storeId ?? 0);
+      expect(await two.write('a', '2')).toBe('done');
+      two.pd.isAway = false;
+      await two.group.pass(1_000);
+      results.add(await two.read('a', seen));
+      expect(await two.read('a', await two.timestamp())).toBe('2');
+    }
+    // At that timestamp the key had 1, and no write may change that. A new leader can serve the read only if its store
+    // has received a later timestamp from PD.
+    results.delete('1');
+    expect([...results]).toEqual(['NOKV_CONFLICT']);
   });
 });
