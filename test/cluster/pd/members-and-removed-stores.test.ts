@@ -51,7 +51,11 @@ it('a removed store is no longer reported, although the other stores are configu
   world.kill(4);
   await world.pass(11_000);
   expect(await silent()).toEqual(['10.0.0.4:20170']);
-  await expect(world.settled(admin.raiseVersion())).rejects.toThrow('store 4');
+  const raising = world.settled(admin.raiseVersion());
+  await expect(raising).rejects.toThrow('store 4');
+  // The commands of this release refuse a cluster whose version has yet to be raised.
+  const hint = expect.stringContaining('"nokv stores remove" with the release that the nodes run') as string;
+  await expect(raising).rejects.toMatchObject({ hint });
   await world.report({ kind: 'stores', step: 'remove', storeId: 4 });
   expect(await silent()).toEqual([]);
   await world.settled(admin.raiseVersion());
