@@ -42,7 +42,20 @@ const SIMPLER_TYPES = [
   [/\b[KV]E\b/g, 'Encoding'],
   [/\bOperationThatFitsItsCollection\b/g, 'BatchInput'],
   [/\bAddresses\b/g, 'string | readonly string[]'],
+  [/\bReadonly<PrefixOf<F>>/g, 'readonly IndexValue[]'],
 ];
+
+/**
+ * The values of the options whose declared types only serve the compiler's inference, by the name and the declared type
+ * of the option.
+ */
+const SIMPLER_OPTIONS = new Map([
+  ['snapshot: any', 'ClusterSnapshot'],
+  ['fields: F', 'readonly string[]'],
+  ['ignoreCase: readonly (AnyName<N> | OneOf<F>)[]', 'readonly string[]'],
+  ['each: ((AnyName<N> | OneOf<F>) & (E | F[number]))', 'string'],
+  ['sparse: S', 'boolean'],
+]);
 
 /** Returns `{ page, exports }` for each page. The first exports are the modules themselves. */
 export async function readApi(root, pages) {
@@ -192,11 +205,8 @@ class ApiReader {
   propertyOf(symbol) {
     const isOptional = (symbol.flags & ts.SymbolFlags.Optional) !== 0;
     const text = this.textOf(this.checker.getTypeOfSymbol(symbol));
-    return {
-      kind: 'property',
-      isOptional,
-      code: isOptional ? text.replace(/ \| undefined$/, '') : text,
-    };
+    const code = isOptional ? text.replace(/ \| undefined$/, '') : text;
+    return { kind: 'property', isOptional, code: SIMPLER_OPTIONS.get(`${symbol.name}: ${code}`) ?? code };
   }
 
   callOf(called, signature) {

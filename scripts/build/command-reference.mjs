@@ -2,7 +2,8 @@
  * Generates docs/reference/commands.md from oclif.manifest.json, so that the page and `--help` cannot disagree.
  *
  * The page describes each flag once: in a shared section, or else under the first command that has it. Other commands
- * name the flag and link to that place. Two flags are the same only if their whole rows are equal.
+ * name the flag and link to that place. Two flags are the same only if their whole rows are equal, except that a
+ * required flag may link to an optional one.
  */
 
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -84,7 +85,7 @@ function commandSection(command, described) {
   const { summary, description, examples = [] } = command;
   const args = Object.values(command.args);
   const flags = flagsOf(command);
-  const own = flags.filter((flag) => !described.has(keyOf(flag)));
+  const own = flags.filter((flag) => placeOf(flag, described) === undefined);
   const references = referencesTo(flags, described);
   for (const flag of own) described.set(keyOf(flag), `As in ${link(command)}`);
   const required = flags
@@ -107,11 +108,17 @@ function commandSection(command, described) {
 function referencesTo(flags, described) {
   const names = new Map();
   for (const flag of flags) {
-    const place = described.get(keyOf(flag));
+    const place = placeOf(flag, described);
     if (place === undefined || place === sectionLink(GLOBAL.title)) continue;
-    names.set(place, [...(names.get(place) ?? []), code(`--${flag.name}`)]);
+    const name = `${code(`--${flag.name}`)}${flag.required ? ' (required)' : ''}`;
+    names.set(place, [...(names.get(place) ?? []), name]);
   }
   return Array.from(names, ([place, list]) => `- ${place}: ${list.join(', ')}`).join('\n');
+}
+
+/** Returns the link to the description of a flag, or undefined if the page has not described it yet. */
+function placeOf(flag, described) {
+  return described.get(keyOf({ ...flag, required: false })) ?? described.get(keyOf(flag));
 }
 
 function flagTable(flags) {

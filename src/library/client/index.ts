@@ -35,7 +35,8 @@ type Addresses = string | readonly string[];
  * @throws NOKV_IO if no node can be reached.
  * @throws NOKV_TIMEOUT if no node responds within `timeoutMs`.
  * @throws NOKV_DENIED if the user or the password is wrong.
- * @throws NOKV_REFUSED if the nodes reject this client, as for a wrong `clusterId`, secret or certificate.
+ * @throws NOKV_REFUSED if the nodes reject this client, as for a wrong `clusterId`, secret or certificate, or if their
+ * release or cluster version is too old (see docs/operations/upgrading.md).
  * @throws NOKV_INVALID if an address or an option is invalid.
  */
 export function connect<KE extends Asked = undefined, VE extends Asked = undefined>(

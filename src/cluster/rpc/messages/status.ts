@@ -122,7 +122,7 @@ export interface StoreAddress {
   readonly address: string;
 }
 
-/** The clocks of a node, in milliseconds. See docs/internals/placement-driver.md. */
+/** The clocks of a node, in milliseconds. See docs/internals/placement-driver.md in the repository. */
 export interface NodeClock {
   readonly wallMs: number;
   /** Cluster time minus wall time, as an operator has accepted it; 0 unless the cluster was realigned. */
