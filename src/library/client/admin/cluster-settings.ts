@@ -90,7 +90,9 @@ export async function raiseVersion(session: AdminSession): Promise<VersionChange
     if (pdProblem !== '') reasons.push(`the control plane cannot be asked: ${causeClause(pdProblem)}`);
     if (reasons.length === 0) return;
     throw new NokvError('NOKV_REFUSED', `Cannot ${what}: ${reasons.join('; ')}`, {
-      hint: 'Upgrade and start these nodes. If a store is permanently lost, run "nokv stores remove" with the release that the nodes run. See docs/operations/upgrading.md',
+      hint:
+        'Upgrade and start these nodes. If a store is permanently lost, run "nokv stores remove" ' +
+        'with the release that the nodes run. See docs/operations/upgrading.md',
       details: { nodes: blockers.map(({ name }) => name).join(', ') },
     });
   });
