@@ -1,3 +1,5 @@
+/** Lends an Env to a database that is closed before the owner of the Env is done. */
+
 import type { Env, Executor } from './env.js';
 
 /**
