@@ -16,11 +16,11 @@ import { EMBEDDED_BACKEND } from './embedded-backend.js';
 import { EmbeddedRecords } from './record-store.js';
 
 class ReaderView extends ReadingView<EngineReader> {
-  readonly #guards: EncodingGuards;
+  private readonly guards: EncodingGuards;
 
   constructor(reader: EngineReader, format: RowFormat, guards: EncodingGuards) {
     super(reader, guards.guarded(format), EMBEDDED_BACKEND);
-    this.#guards = guards;
+    this.guards = guards;
   }
 
   snapshot(): Snapshot {
@@ -31,7 +31,7 @@ class ReaderView extends ReadingView<EngineReader> {
     checkNames(options, ENCODING_NAMES);
     const format = collectionFormat(this.format, name, options);
     mustBePlain(this.rows, format.prefix, name);
-    return new ReaderView(this.rows, format, this.#guards);
+    return new ReaderView(this.rows, format, this.guards);
   }
 }
 

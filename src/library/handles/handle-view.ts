@@ -58,7 +58,8 @@ type Body<X extends ByteTransaction> = (transaction: TransactionView<X>) => unkn
 
 /** `H` is the type of the byte-level handle, and `X` that of its transactions. */
 export abstract class HandleView<H extends ByteHandle<X>, X extends ByteTransaction> extends RowView<H> {
-  #root: RootHandle | undefined = undefined;
+  /** A separate object, because a program may freeze its handle. */
+  private readonly cache: { root: RootHandle | undefined } = { root: undefined };
 
   /** @internal */
   abstract get indexHost(): IndexHost;
@@ -92,12 +93,12 @@ export abstract class HandleView<H extends ByteHandle<X>, X extends ByteTransact
   protected loneAttempt?(): LoneAttempt;
 
   protected override get root(): RootHandle {
-    return (this.#root ??= new RootHandle(this.rows, this.rootHost()));
+    return (this.cache.root ??= new RootHandle(this.rows, this.rootHost()));
   }
 
   override put(key: unknown, value: unknown, options?: CallOptions): Promise<void> {
     try {
-      return this.rows.strayWrites.refuse('put') ?? this.#naming(super.put(key, value, options), options);
+      return this.rows.strayWrites.refuse('put') ?? this.naming(super.put(key, value, options), options);
     } catch (error) {
       return rejectedWith(error);
     }
@@ -118,7 +119,7 @@ export abstract class HandleView<H extends ByteHandle<X>, X extends ByteTransact
 
   override del(key: unknown, options?: CallOptions): Promise<void> {
     try {
-      return this.rows.strayWrites.refuse('del') ?? this.#naming(super.del(key, options), options);
+      return this.rows.strayWrites.refuse('del') ?? this.naming(super.del(key, options), options);
     } catch (error) {
       return rejectedWith(error);
     }
@@ -128,7 +129,7 @@ export abstract class HandleView<H extends ByteHandle<X>, X extends ByteTransact
    * Makes the error of a conditional write name the decoded key. Other writes keep the promise that their write group
    * shares.
    */
-  #naming(write: unknown, options: CallOptions | undefined): Promise<void> {
+  private naming(write: unknown, options: CallOptions | undefined): Promise<void> {
     const written = write as Promise<void>;
     if (this.isPlainCall(options) || typeof options !== 'object' || options === null) return written;
     return isConditional(options as object) ? new UsedFormats().add(this.formatOf(options)).naming(written) : written;
@@ -147,21 +148,21 @@ export abstract class HandleView<H extends ByteHandle<X>, X extends ByteTransact
    */
   batch(operations: readonly unknown[], options?: WriteOptions & CallOptions): Promise<void> {
     try {
-      if (this.#isPlainBatch(operations, options)) return this.rows.batch(operations as BatchInput[], options);
-      return this.rows.strayWrites.refuse('batch') ?? this.#encodedBatch(operations, options);
+      if (this.isPlainBatch(operations, options)) return this.rows.batch(operations as BatchInput[], options);
+      return this.rows.strayWrites.refuse('batch') ?? this.encodedBatch(operations, options);
     } catch (error) {
       return rejectedWith(error);
     }
   }
 
   /** True if the backend can take the operations as they are, without a copy or a check of the recorded encodings. */
-  #isPlainBatch(operations: readonly unknown[], options: CallOptions | undefined): boolean {
+  private isPlainBatch(operations: readonly unknown[], options: CallOptions | undefined): boolean {
     if (!this.isPlainCall(options) || !Array.isArray(operations) || operations.some(isPlaced)) return false;
     const { isRoot, guard } = this.format;
     return !isRoot || (!operations.some(mayTouchShared) && (guard.counters.isReadable || !operations.some(isCounter)));
   }
 
-  #encodedBatch(operations: readonly unknown[], options: CallOptions | undefined): Promise<void> {
+  private encodedBatch(operations: readonly unknown[], options: CallOptions | undefined): Promise<void> {
     const used = new UsedFormats();
     let shared: Set<object> | undefined;
     const onRoot = (one: object): void => {
@@ -212,10 +213,14 @@ export abstract class HandleView<H extends ByteHandle<X>, X extends ByteTransact
   }
 
   modify(key: unknown, fn: (value: unknown) => unknown, options?: CallOptions): Promise<unknown> {
-    return this.rows.strayWrites.refuse('modify') ?? this.#modify(key, fn, options);
+    return this.rows.strayWrites.refuse('modify') ?? this.modifyKey(key, fn, options);
   }
 
-  async #modify(key: unknown, fn: (value: unknown) => unknown, options: CallOptions | undefined): Promise<unknown> {
+  private async modifyKey(
+    key: unknown,
+    fn: (value: unknown) => unknown,
+    options: CallOptions | undefined,
+  ): Promise<unknown> {
     const format = this.formatOf(options);
     const row = plainRow(this.rows.strayWrites, format, key);
     const check = this.format.guard.check(format === this.format);
@@ -257,10 +262,10 @@ export abstract class HandleView<H extends ByteHandle<X>, X extends ByteTransact
   }
 
   clear(range: object = {}, options?: object): Promise<void> {
-    return this.rows.strayWrites.refuse('clear') ?? this.#clear(range, options);
+    return this.rows.strayWrites.refuse('clear') ?? this.clearRange(range, options);
   }
 
-  async #clear(range: object, options: object | undefined): Promise<void> {
+  private async clearRange(range: object, options: object | undefined): Promise<void> {
     mustBeMeant(range);
     const isRoot = this.formatOf(range).isRoot;
     const stored = storedRange(this.format, range);

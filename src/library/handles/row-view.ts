@@ -4,6 +4,9 @@
  * prefix and no encodings, passes its arguments and its result on unchanged, and allocates nothing here.
  *
  * Keys and values are `unknown`, because programs see a view only through the public interfaces.
+ *
+ * No view may have a `#private` member. Tracing wrappers, dependency injectors and test doubles put a handle behind a
+ * proxy or derive an object from it, and such a receiver cannot reach those members.
  */
 
 import { checkKeys, rejectedWith } from '../../base/arguments/checks.js';
@@ -35,21 +38,21 @@ export class ReadingView<R extends ByteReads> {
   readonly format: RowFormat;
   protected readonly rows: R;
   protected readonly backend: Backend;
-  readonly #isPlain: boolean;
+  private readonly isPlain: boolean;
 
   constructor(rows: R, format: RowFormat, backend: Backend) {
     this.rows = rows;
     this.format = format;
     this.backend = backend;
-    this.#isPlain = format.isPlain;
+    this.isPlain = format.isPlain;
   }
 
   get(key: unknown, options?: CallOptions): unknown {
     if (this.isPlainCall(options)) return this.rows.get(key as Key, options);
-    return this.backend.isAsync ? this.getLater('get', key, options) : this.#getNow(key, options);
+    return this.backend.isAsync ? this.getLater('get', key, options) : this.getNow(key, options);
   }
 
-  #getNow(key: unknown, options: CallOptions | undefined): unknown {
+  private getNow(key: unknown, options: CallOptions | undefined): unknown {
     const rows = this.rows as R & LocalReads;
     const format = this.formatOf(options);
     const stored = format.keyOf(key);
@@ -129,7 +132,7 @@ export class ReadingView<R extends ByteReads> {
 
   /** True if neither the view nor the call has a prefix or an encoding. The backend then validates the arguments. */
   protected isPlainCall(options: CallOptions | undefined): boolean {
-    return this.#isPlain && (options === undefined || !isEncoded(options));
+    return this.isPlain && (options === undefined || !isEncoded(options));
   }
 
   protected scanStored(options: object | undefined, isRoot: boolean): unknown {

@@ -34,7 +34,7 @@ import type { TypedClient } from './typed-client.js';
 
 /**
  * The check of the recorded encodings takes a round trip. A call that stores no row runs beside that check, and its
- * result waits for it (`#beside`).
+ * result waits for it (`beside`).
  */
 export class ClientView extends HandleView<ClusterClient, ClusterTransaction> {
   /** The name of a collection. It is empty for a client. */
@@ -53,54 +53,54 @@ export class ClientView extends HandleView<ClusterClient, ClusterTransaction> {
   }
 
   override get(key: unknown, options?: CallOptions): unknown {
-    return this.format.guard.isReadable ? super.get(key, options) : this.#beside(super.get.bind(this, key, options));
+    return this.format.guard.isReadable ? super.get(key, options) : this.beside(super.get.bind(this, key, options));
   }
 
   override getMany(keys: readonly unknown[], options?: CallOptions): Awaitable<unknown[]> {
     return this.format.guard.isReadable
       ? super.getMany(keys, options)
-      : this.#beside(super.getMany.bind(this, keys, options));
+      : this.beside(super.getMany.bind(this, keys, options));
   }
 
   override getEntry(key: unknown, options?: CallOptions): unknown {
     return this.format.guard.isReadable
       ? super.getEntry(key, options)
-      : this.#beside(super.getEntry.bind(this, key, options));
+      : this.beside(super.getEntry.bind(this, key, options));
   }
 
   override has(key: unknown, options?: CallOptions): Awaitable<boolean> {
-    return this.format.guard.isReadable ? super.has(key, options) : this.#beside(super.has.bind(this, key, options));
+    return this.format.guard.isReadable ? super.has(key, options) : this.beside(super.has.bind(this, key, options));
   }
 
   override count(range?: object, options?: object): Promise<number> {
     return this.format.guard.isReadable
       ? super.count(range, options)
-      : this.#beside(super.count.bind(this, range, options));
+      : this.beside(super.count.bind(this, range, options));
   }
 
   override estimate(range?: object): unknown {
-    return this.format.guard.isReadable ? super.estimate(range) : this.#beside(super.estimate.bind(this, range));
+    return this.format.guard.isReadable ? super.estimate(range) : this.beside(super.estimate.bind(this, range));
   }
 
   override del(key: unknown, options?: CallOptions): Promise<void> {
     if (this.format.guard.isReadable) return super.del(key, options);
-    return this.rows.strayWrites.refuse('del') ?? this.#beside(super.del.bind(this, key, options));
+    return this.rows.strayWrites.refuse('del') ?? this.beside(super.del.bind(this, key, options));
   }
 
   override deleteRange(start: unknown, end: unknown, options?: CallOptions): Promise<void> {
     if (this.format.guard.isReadable) return super.deleteRange(start, end, options);
     return (
-      this.rows.strayWrites.refuse('deleteRange') ?? this.#beside(super.deleteRange.bind(this, start, end, options))
+      this.rows.strayWrites.refuse('deleteRange') ?? this.beside(super.deleteRange.bind(this, start, end, options))
     );
   }
 
   override clear(range?: object, options?: object): Promise<void> {
     if (this.format.guard.isReadable) return super.clear(range, options);
-    return this.rows.strayWrites.refuse('clear') ?? this.#beside(super.clear.bind(this, range, options));
+    return this.rows.strayWrites.refuse('clear') ?? this.beside(super.clear.bind(this, range, options));
   }
 
   /** Starts the check and the call. The writes of the call are sent only after the check has passed. */
-  #beside<T>(call: () => Awaitable<T>): Promise<T> {
+  private beside<T>(call: () => Awaitable<T>): Promise<T> {
     const start = call as () => Promise<T>;
     const check = this.format.guard.check(false);
     return check === undefined ? start() : afterCheck(check.done, this.client.holdWrites(check.done, start));
