@@ -89,13 +89,14 @@ export async function openStore(
   const others = [...options.addresses].flatMap(([id, address]) => (id === options.storeId ? [] : [address]));
   refuseHalfSetAside(given.fs, workdir, others);
   await runOffThread(prepareSteps(given, workdir, options));
-  await refuseOutdatedWorkdir(given, workdir, options.engine);
   const explained = (error: unknown): unknown =>
     withRejoinHint(given.fs, error, workdir, options.isPdMember === true, others);
   const engine = { ...options.engine, createIfMissing: isNew(options) };
-  const db = await openClusterDb(given, workdir, engine, options.modes).catch((error: unknown) => {
-    throw explained(error);
-  });
+  const db = await refuseOutdatedWorkdir(given, workdir, options.engine)
+    .then(() => openClusterDb(given, workdir, engine, options.modes))
+    .catch((error: unknown) => {
+      throw explained(error);
+    });
   const env = withEncryptionOf(given, db.db.parts.env);
   let log: RaftLogStore | undefined;
   let store: Store | undefined;

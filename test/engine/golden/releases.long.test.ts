@@ -25,6 +25,7 @@ import { type StoreUpgrade, upgradeStore } from '../../../src/cluster/raftstore/
 import { STORE_KEY } from '../../../src/cluster/raftstore/region/store-rows.js';
 import { encryptionRuleOf } from '../../../src/cluster/rpc/messages/key-rule.js';
 import { FAMILY_SYSTEM } from '../../../src/engine/key.js';
+import { readManifest } from '../../../src/engine/manifest/manifest-reader.js';
 import { openClusterDb } from '../../../src/engine/region/cluster-db.js';
 import { connectWithEnv } from '../../../src/library/client/index.js';
 import { reachCluster } from '../../../src/library/client/reach-cluster.js';
@@ -254,6 +255,20 @@ describe.each(OUTDATED)('release $version has left an outdated cluster', (releas
       const before = filesOf(cluster.machine(node).disk);
       await expect(cluster.settled(startOf(cluster, node))).rejects.toMatchObject(REFUSED);
       expect(filesOf(cluster.machine(node).disk)).toEqual(before);
+    }
+  });
+
+  it('whose nodes keep their disk format if the read of the cluster record fails', async () => {
+    const cluster = loadCluster(readGolden(release));
+    for (const node of NODES) {
+      const { disk } = cluster.machine(node);
+      const formatOf = () => readManifest(disk, workdirOf(node)).header?.formatVersion;
+      const before = formatOf();
+      disk.injectFault({ op: 'open', path: (path) => path.endsWith('.wal'), errno: 'EMFILE' });
+      const refusal = before === FORMAT_VERSION ? REFUSED : { code: 'NOKV_IO', errno: 'EMFILE' };
+      const error = await cluster.settled(startOf(cluster, node)).catch((thrown: unknown) => thrown);
+      expect(formatOf()).toBe(before);
+      expect(error).toMatchObject(refusal);
     }
   });
 

@@ -15,9 +15,11 @@ import { type Env, SILENT_LOG } from '../../../base/env.js';
 import { NokvError } from '../../../base/errors.js';
 import { VERSIONS } from '../../../base/features.js';
 import { runOffThread } from '../../../base/files/sync-steps.js';
+import { FORMAT_VERSION } from '../../../base/record-log/format-version.js';
 import { runAll } from '../../../base/run-all.js';
 import { CLUSTER, type Mode, readMode, writeModeSteps } from '../../../engine/files/mode-file.js';
 import { FAMILY_SYSTEM } from '../../../engine/key.js';
+import { readManifest } from '../../../engine/manifest/manifest-reader.js';
 import type { OpenOptions } from '../../../engine/options.js';
 import { type ClusterDb, openClusterDb } from '../../../engine/region/cluster-db.js';
 import {
@@ -95,15 +97,26 @@ export async function storedRecord(env: Env, workdir: string, engine: OpenOption
 
 /**
  * Call this before the engine is opened for writing, which raises the disk format. The read replays the WAL, so it is
- * done only until `admitRecord` has marked the mode file. @throws NokvError NOKV_FORMAT
+ * done only until `admitRecord` has marked the mode file.
+ *
+ * If the read fails, the open for writing may still succeed, for example by salvaging a table, and `admitRecord` then
+ * checks the record. That open would lock the previous release out of a workdir of an older disk format, so such a
+ * workdir is refused with the error of the read.
+ * @throws NokvError NOKV_FORMAT; as `storedRecord`
  */
 export async function refuseOutdatedWorkdir(env: Env, workdir: string, engine?: OpenOptions): Promise<void> {
   if (!needsCheck(readMode(env.fs, workdir))) return;
   // The node needs its executor after this read has closed the database.
   const readEnv = { ...borrowedEnv(env), log: SILENT_LOG };
-  // The open for writing either repairs what makes this read fail, or reports it with a better hint.
-  const record = await storedRecord(readEnv, workdir, engine).catch(ignoreNokvError);
+  const record = await storedRecord(readEnv, workdir, engine).catch((error: unknown) => {
+    if (!(error instanceof NokvError) || hasOlderFormat(env, workdir)) throw error;
+  });
   if (record !== undefined) refuseOutdated(record, workdir);
+}
+
+/** False for an encrypted workdir, whose manifest this function cannot read. All releases with keys open format 5. */
+function hasOlderFormat({ fs }: Env, workdir: string): boolean {
+  return (readManifest(fs, workdir).header?.formatVersion ?? FORMAT_VERSION) < FORMAT_VERSION;
 }
 
 /**
