@@ -19,11 +19,21 @@ export function inheritPackagePlaces(places: readonly (string | undefined)[]): v
  * The exports of the package; undefined when it is not installed or does not load, as without a build for this machine.
  */
 export function loadOptional(name: string): unknown {
+  return atFirstPlace((load) => load(name) as unknown);
+}
+
+/** The path of a package's file; undefined when the package is not installed or does not export that name. */
+export function resolveOptional(name: string): string | undefined {
+  return atFirstPlace((load) => load.resolve(name));
+}
+
+/** Calls `use` with the `require` function of each place, and returns the first result. */
+function atFirstPlace<T>(use: (load: NodeJS.Require) => T): T | undefined {
   // A static import would make webpack warn in every application.
   const { createRequire } = process.getBuiltinModule('node:module');
   for (const place of packagePlaces()) {
     try {
-      if (place) return createRequire(place)(name) as unknown;
+      if (place) return use(createRequire(place));
     } catch {
       // Try the next location.
     }

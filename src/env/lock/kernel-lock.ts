@@ -5,7 +5,8 @@
  */
 
 import { closeSync, existsSync, openSync } from 'node:fs';
-import { loadOptional } from '../optional-package.js';
+import { join } from 'node:path';
+import { loadOptional, resolveOptional } from '../optional-package.js';
 import { ADDON_FOLDER, KERNEL_LOCK_RANGE } from '../platform/locks.js';
 
 /** The errors of a file system that has no locks. Any other failure counts as a held lock. */
@@ -13,7 +14,7 @@ const NO_LOCKS = new Set(['ENOLCK', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EINVAL']
 
 const PACKAGE = 'fs-native-extensions';
 /** The version that package.json asks for. */
-const ADDON_VERSION = '1.5.1';
+const ADDON_VERSION = '1.6.0';
 
 /** Returns false or throws if the lock is held. */
 type TryLock = (descriptor: number, offset: number, length: number) => boolean;
@@ -72,9 +73,12 @@ function loadPackage(): TryLock | undefined {
  * add-on for glibc.
  */
 function loadAddon(): TryLock | undefined {
-  const manifest = loadOptional(`${PACKAGE}/package.json`) as { version?: string } | undefined;
+  const manifestPath = resolveOptional(`${PACKAGE}/package`);
+  if (manifestPath === undefined) return undefined;
+  const manifest = loadOptional(manifestPath) as { version?: string } | undefined;
   if (manifest?.version !== ADDON_VERSION || existsSync('/etc/alpine-release')) return undefined;
-  const path = `${PACKAGE}/prebuilds/${ADDON_FOLDER}/${PACKAGE}.node`;
+  // The package's `exports` hide the add-on, so only an absolute path reaches it.
+  const path = join(manifestPath, '../prebuilds', ADDON_FOLDER, `${PACKAGE}.node`);
   const addon = loadOptional(path) as Addon | undefined;
   if (addon === undefined) return undefined;
   return (descriptor, offset, length) => {
