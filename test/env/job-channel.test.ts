@@ -28,7 +28,7 @@ function startWorker() {
   }
   serveJobs(
     {
-      postMessage: (_, buffers: ArrayBuffer[] = []) => void moved.push(...buffers),
+      postMessage: (_: unknown, buffers: ArrayBuffer[] = []) => void moved.push(...buffers),
       on: (_, given) => (listener = given),
     },
     startJob,

@@ -61,7 +61,7 @@ it.runIf(hasPosix('a shell script as npm'))('the set-up installs only what is mi
     mkdirSync(dirname(join(root, path)), { recursive: true });
     writeFileSync(join(root, path), text, { mode: 0o755 });
   };
-  for (const name of ['setup.mjs', 'lib/nokv.mjs', 'lib/usage.mjs']) {
+  for (const name of ['setup.mjs', 'lib/node-version.mjs', 'lib/nokv.mjs', 'lib/usage.mjs']) {
     cpSync(join(ROOT, 'scripts', name), join(root, 'scripts', name));
   }
   const packages = {

@@ -95,6 +95,17 @@ class UpgradeTest {
     await this.#upgradeUnderLoad();
     await this.#step('a new follower continues the old target', () => this.#follow(target, 'new'));
     await cluster.stop();
+    await this.#step('no node has logged an error', () => Promise.resolve(this.#checkLogs()));
+  }
+
+  /** A node whose background work fails, such as its flushes, still answers every call for a while. */
+  #checkLogs(): void {
+    const { cluster } = this.#bed;
+    for (const node of cluster.all) {
+      const lines = readFileSync(cluster.logOf(node), 'utf8').split('\n');
+      const errors = lines.filter((line) => line.includes('"level":"error"'));
+      check(errors.length === 0, () => `${node.name} has logged:\n${errors.slice(0, 5).join('\n')}`);
+    }
   }
 
   async runEncrypted(): Promise<void> {

@@ -68,4 +68,5 @@ export interface ClusterWatch extends Watch {
  * A consistent state of all keys of a cluster. Pass it as the `snapshot` option of a read. Close it, because the stores
  * keep all later versions while it is open.
  */
+// eslint-disable-next-line @typescript-eslint/no-empty-object-type -- Compiler messages show an interface by its name.
 export interface ClusterSnapshot extends DatabaseSnapshot {}

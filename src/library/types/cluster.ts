@@ -44,6 +44,7 @@ export interface TypedTransaction<K, V> extends TransactionCalls<K, V, 'async'> 
 }
 
 /** The transaction of a client without encodings. */
+// eslint-disable-next-line @typescript-eslint/no-empty-object-type -- Compiler messages show an interface by its name.
 export interface ClusterTransaction extends TypedTransaction<Uint8Array, Uint8Array> {}
 
 /** The calls that clients and collections share. `Txn` and `R` are those of `HandleCalls`. */

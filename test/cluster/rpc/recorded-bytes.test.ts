@@ -153,8 +153,9 @@ function rowLines(): string[] {
 
 it('messages and rows are encoded as they were recorded', async () => {
   const lines = [...callLines(), ...handshakeLines(), ...rowLines()];
-  for (let protocol: number = VERSIONS.wire.oldest; protocol <= VERSIONS.wire.newest; protocol++)
+  for (let protocol: number = VERSIONS.wire.oldest; protocol <= VERSIONS.wire.newest; protocol++) {
     lines.push(...trailerLines(protocol), digestOf(protocol));
+  }
   await expect(`${lines.join('\n')}\n`).toMatchFileSnapshot('recorded-bytes.txt');
 });
 

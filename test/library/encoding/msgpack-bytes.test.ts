@@ -1,6 +1,6 @@
 /**
- * Pins the bytes of the msgpack encoding to those that 0.10.0 writes. Conditional writes compare bytes, and that
- * release reads new rows during a rolling upgrade, so an update of msgpackr must change neither direction.
+ * Pins the bytes of the msgpack encoding to those that 0.10.0 writes. Conditional writes compare bytes, and
+ * that release reads new rows during a rolling upgrade, so an update of msgpackr must change neither direction.
  */
 
 import { expect, it } from 'vitest';

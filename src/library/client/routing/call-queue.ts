@@ -16,12 +16,12 @@
 
 import { assert, checksInvariants } from '../../../base/assert.js';
 import type { Env } from '../../../base/env.js';
+import type { NokvError } from '../../../base/errors.js';
 import {
   BusyError,
   ClosedError,
   errorFromPlain,
   refineHint,
-  NokvError,
   type Outcome,
   TimeoutError,
 } from '../../../base/errors.js';
