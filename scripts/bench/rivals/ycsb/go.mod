@@ -1,6 +1,6 @@
 module ycsb
 
-go 1.24.0
+go 1.27
 
 require (
 	github.com/cockroachdb/pebble/v2 v2.1.7
