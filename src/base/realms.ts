@@ -3,7 +3,7 @@
  * `instanceof` rejects byte arrays and errors that were created in another realm.
  */
 
-import { isNativeError, isSharedArrayBuffer, isUint8Array } from 'node:util/types';
+import { isSharedArrayBuffer, isUint8Array } from 'node:util/types';
 
 export function isBytes(value: unknown): value is Uint8Array {
   return value instanceof Uint8Array || isUint8Array(value);
@@ -14,7 +14,7 @@ export function isSharedMemory(value: unknown): value is SharedArrayBuffer {
 }
 
 export function isError(value: unknown): value is Error {
-  return value instanceof Error || isNativeError(value);
+  return value instanceof Error || Error.isError(value);
 }
 
 /** True for any thenable, including the promises of libraries. */

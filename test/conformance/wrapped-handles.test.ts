@@ -24,7 +24,7 @@ describe.each(FORMS)('the handles of %s', (name) => {
       expect(await rows.get('a')).toBeUndefined();
       await rows.put('a', 1);
       await rows.batch([{ type: 'put', key: 'b', value: 2 }]);
-      await rows.modify('a', (value = 0) => value + 10);
+      await rows.modify('a', (value) => value + 10);
       await rows.del('b');
       await rows.transaction(async (txn) => wrap(txn).put('c', ((await wrap(txn).get('a')) ?? 0) + 1));
       expect(await rows.getMany(['a', 'b', 'c'])).toEqual([11, undefined, 12]);

@@ -108,7 +108,7 @@ function issuedOf(
   return {
     commonName,
     cert: `${certificate.toString('pem')}\n`,
-    key: KeyObject.from(privateKey).export({ type: 'pkcs8', format: 'pem' }).toString(),
+    key: KeyObject.from(privateKey).export({ type: 'pkcs8', format: 'pem' }),
     expiresMs: certificate.notAfter.getTime(),
   };
 }

@@ -40,7 +40,7 @@ describe('the data of the PD web page', () => {
     registry.applyReport(statusOf(1, regions), 0);
     const head = clusterView('c', registry, NOTHING, 0, []);
     const json = await clusterViewJson(new SimClock(), head, registry.routes, 0);
-    const { alarms = [] } = JSON.parse(json) as ClusterView;
+    const { alarms } = JSON.parse(json) as ClusterView;
     expect(alarms.map(({ text }) => text)).toEqual(
       gaps === '' ? [] : [`no region leader has reported these keys: ${gaps}`],
     );

@@ -33,7 +33,7 @@ vi.mock('node:fs', async (original) => {
     }),
     renameSync: (from: string, to: string) =>
       fs.existsSync(to) && disk.refusedRenames-- > 0 ? fail('EPERM') : fs.renameSync(from, to),
-    statSync: (path: string, options?: Calls.StatSyncOptions) => {
+    statSync: (path: string, options?: Calls.StatOptions) => {
       const found = fs.statSync(path, options);
       return found && Object.assign(found, { dev: -1 });
     },

@@ -76,6 +76,7 @@ describe('a write without a transaction', () => {
     const groups = repetitions(100, 300);
     const run = async (isDirect: boolean) => {
       const [{ env, db }, random] = [await start(), new Prng(7)];
+      // oxlint-disable-next-line typescript/no-unsafe-class-instance-assignment -- the backend of every embedded handle
       const { queues } = (db.engine as BackendDb).openCollections;
       // The queue of a cluster client writes each group in a transaction.
       if (!isDirect) for (const id of queues.keys()) queues.set(id, new CollectionWriteQueue());

@@ -7,7 +7,6 @@ import { SnapshotRegistry } from '../../../src/engine/read-state/snapshot.js';
 import { openBytes } from '../../../src/library/embedded/open-bytes.js';
 import { openDb } from '../../../src/library/embedded/open.js';
 import { QueueRows } from '../../../src/library/indexes/embedded/queue-rows.js';
-import type { Database } from '../../../src/library/types/database.js';
 import { createDbEnv } from '../../engine/db-fixture.js';
 import { rejectionOf } from '../../support/outcomes.js';
 import { newEnv } from '../embedded/fixture.js';
@@ -81,7 +80,7 @@ it.each([
 
 it('deletes a range through an owner', async () => {
   const { env } = new LocalMachine().start();
-  const users = await defineUsers((await openBytes(env, '/db', { multiProcess: true })) as unknown as Database);
+  const users = await defineUsers(await openBytes(env, '/db', { multiProcess: true }));
   await users.index('email', EMAIL);
   await Promise.all([putUsers(users, 5), users.deleteRange(keyAt(1), 'z'), users.put('v', userAt(2))]);
   expect(await users.check()).toMatchObject({ isConsistent: true, rows: 2 });

@@ -97,7 +97,7 @@ function writeCallGroup(channel: Channel, fields: Partial<typeof GOOD_RUN>): voi
 
 test('the run from which the malformed ones differ is accepted', async () => {
   const machine = new LocalMachine();
-  const users = await defineUsers((await machine.open()).db as never);
+  const users = await defineUsers((await machine.open()).db);
   const { channel, end } = await connect(machine);
   writeCallGroup(channel, {});
   await machine.quiet();

@@ -70,7 +70,7 @@ it('loses no update if the commits on one key wait for the end of the turn', asy
   await machine.settled(db.put('hot', '0'));
   const writes = [];
   for (let i = 0; i < CALLBACKS; i++) {
-    writes.push(db.modify('hot', (value) => Buffer.from(String(Number(text(value as Uint8Array)) + 1))));
+    writes.push(db.modify('hot', (value) => Buffer.from(String(Number(text(value)) + 1))));
     await endCallback();
   }
   await machine.settled(Promise.all(writes));

@@ -33,11 +33,7 @@ describe('the reads of a member', () => {
     const { db } = await machine.open();
     await db.put('a', '1');
     const catchUp = vi.spyOn(db.parts.core.member!, 'catchUp');
-    expect(embeddedStore(db as unknown as Parameters<typeof embeddedStore>[0]).hasMany(['a', 'b', 'a'])).toEqual([
-      true,
-      false,
-      true,
-    ]);
+    expect(embeddedStore(db).hasMany(['a', 'b', 'a'])).toEqual([true, false, true]);
     expect(catchUp).toHaveBeenCalledTimes(1);
   });
 

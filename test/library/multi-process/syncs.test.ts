@@ -83,7 +83,7 @@ test('a conflict without a retry waits for the sync of the write that has caused
 
 test('a duplicate that a transaction finds waits for the sync of the other row', async () => {
   const { machine, host, db, endSyncs } = await start();
-  const [theirs, ours] = [await defineUsers(host.db as never), await defineUsers(db as never)];
+  const [theirs, ours] = [await defineUsers(host.db), await defineUsers(db)];
   await ours.index('email', EMAIL);
   machine.fs.syncMode = 'manual';
   void theirs.put('a', { email: 'x' });

@@ -163,9 +163,9 @@ describe('an embedded find', () => {
       await expect(listed.count({ filter })).rejects.toThrow('bad filter');
       await expect(listed.live({ filter }).next()).rejects.toThrow('bad filter');
     }
-    expect([db.parts.holds.size, db.parts.snapshots.count, (db.engine as BackendDb).lockEvents.feeds.size]).toEqual([
-      0, 0, 0,
-    ]);
+    // oxlint-disable-next-line typescript/no-unsafe-class-instance-assignment -- the backend of every embedded handle
+    const { lockEvents } = db.engine as BackendDb;
+    expect([db.parts.holds.size, db.parts.snapshots.count, lockEvents.feeds.size]).toEqual([0, 0, 0]);
   });
 });
 
