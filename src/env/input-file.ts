@@ -56,9 +56,7 @@ function readFileOrPipe(fs: Pick<Fs, 'stat' | 'readFile'>, path: string, bytesMa
   if (found === undefined || found.isFile) return fs.readFile(path);
   try {
     const { dev, ino } = statSync(path, { bigint: true });
-    const content = drained.get(`${dev}:${ino}`) ?? readStream(path, bytesMax);
-    drained.set(`${dev}:${ino}`, content);
-    return content;
+    return drained.getOrInsertComputed(`${dev}:${ino}`, () => readStream(path, bytesMax));
   } catch (error) {
     throw toIoError('read', path, error);
   }

@@ -36,3 +36,9 @@ it('scripts/setup.mjs names the required version', () => {
 it.each(['bun', 'deno', 'electron'])('the library loads in %s, whichever Node it reports', (name) => {
   expect(inNode24(['entry/index.cjs'], { [name]: '1.0.0' })).toMatchObject({ status: 0, stderr: '' });
 });
+
+it('refuses another runtime whose engine is too old', () => {
+  const program = `delete Map.prototype.getOrInsertComputed; require('nokv')`;
+  const { status, stderr } = inNode24(['-e', program], { electron: '30.0.0' });
+  expect([status, stderr]).toEqual([1, expect.stringContaining('this runtime lacks')]);
+});

@@ -57,9 +57,7 @@ export class StatusLine {
   }
 
   static of(stream: NodeJS.WriteStream): StatusLine {
-    const line = lines.get(stream) ?? new StatusLine(stream);
-    lines.set(stream, line);
-    return line;
+    return lines.getOrInsertComputed(stream, () => new StatusLine(stream));
   }
 
   /** Shows `text` instead of the earlier texts, until it is removed. */

@@ -64,8 +64,7 @@ export class HiddenBytes {
     const weigh = (table: OpenTable, older: Tables): void => {
       const { rangeTombstones, maxSeq, maxVersion } = table.meta;
       if (rangeTombstones === 0 || maxVersion > Math.max(maxSeq, keepVersionsFrom)) return;
-      const hidden = this.#known.get(table) ?? hiddenBy(table.tombstones(), older, []);
-      this.#known.set(table, hidden);
+      const hidden = this.#known.getOrInsertComputed(table, () => hiddenBy(table.tombstones(), older, []));
       if (hidden < HIDDEN_BYTES_MIN) return;
       if (maxSeq > (pinnedSeqs[0] ?? 0)) isPinned = true;
       else bytes.set(table.meta.fileNumber, hidden);

@@ -66,8 +66,7 @@ export class DeletedValues {
       keys: this.#read(table, deletedKeysOf) ?? [],
       bytes: new WeakMap<TableMeta, number>(),
     };
-    const bytes = known.bytes.get(older) ?? table.tombstones * this.#meanIn(older, known.keys);
-    known.bytes.set(older, bytes);
+    const bytes = known.bytes.getOrInsertComputed(older, () => table.tombstones * this.#meanIn(older, known.keys));
     this.#ofTables.set(table, known);
     return bytes;
   };

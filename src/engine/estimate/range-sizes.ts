@@ -90,9 +90,7 @@ export class RangeSizes {
     try {
       const located = table.sizeSamples();
       if (located !== undefined) return { located, guessed: NONE, isGuess: false };
-      const sizes = this.#fromIndex.get(table) ?? sizesFromIndex(table);
-      this.#fromIndex.set(table, sizes);
-      return sizes;
+      return this.#fromIndex.getOrInsertComputed(table, () => sizesFromIndex(table));
     } catch (error) {
       if (error instanceof IoError) return undefined;
       throw error;

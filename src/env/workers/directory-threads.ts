@@ -25,8 +25,7 @@ const idleThreads: CallThread[] = [];
 
 /** `path` is absolute. No thread starts before the first call. */
 export function openDirectoryThreads(path: string, startWorker: () => Worker): DirectoryThreads {
-  const directory = directories.get(path) ?? new Directory(path, startWorker);
-  directories.set(path, directory);
+  const directory = directories.getOrInsertComputed(path, () => new Directory(path, startWorker));
   directory.retain();
   let isOpen = true;
   return {

@@ -52,8 +52,7 @@ export class InlineExecutor implements Executor {
     if (this.#closed) return Promise.reject(new ClosedError('run a background job'));
     return new Promise((resolve, reject) => {
       const task = { lane, job: cloned(job), resolve, reject, run: undefined };
-      const tasks = this.#lanes.get(lane) ?? [];
-      this.#lanes.set(lane, tasks);
+      const tasks = this.#lanes.getOrInsert(lane, []);
       tasks.push(task);
       if (tasks.length === 1) this.#schedule(task);
     });

@@ -31,9 +31,7 @@ const parsed = new WeakMap<Uint8Array, readonly X509Certificate[]>();
 export function certificatesIn(pem: Uint8Array | undefined): readonly X509Certificate[] {
   if (pem === undefined) return [];
   const blocks = (): string[] => Buffer.from(pem).toString('latin1').match(BLOCK) ?? [];
-  const certificates = parsed.get(pem) ?? blocks().map((block) => new X509Certificate(block));
-  parsed.set(pem, certificates);
-  return certificates;
+  return parsed.getOrInsertComputed(pem, () => blocks().map((block) => new X509Certificate(block)));
 }
 
 export function validityOf({ subject, validFrom, validTo }: X509Certificate): Validity {

@@ -32,9 +32,7 @@ class TurnQueue {
   }
 
   static of(pace: Scan['pace']): TurnQueue {
-    const queue = TurnQueue.#ofDatabase.get(pace.count) ?? new TurnQueue(pace);
-    TurnQueue.#ofDatabase.set(pace.count, queue);
-    return queue;
+    return TurnQueue.#ofDatabase.getOrInsertComputed(pace.count, () => new TurnQueue(pace));
   }
 
   /** Resolves to the time at which the caller must yield again. */

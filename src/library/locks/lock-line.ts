@@ -63,9 +63,7 @@ export async function tryForGrant<L>(rows: LockRows, request: LockRequest, hold:
 
 function lineOf(rows: LockRows): LockLine {
   const lines = rows.events.lines as Map<string, LockLine>;
-  const line = lines.get(rows.id) ?? new LockLine(rows, () => lines.delete(rows.id));
-  lines.set(rows.id, line);
-  return line;
+  return lines.getOrInsertComputed(rows.id, () => new LockLine(rows, () => lines.delete(rows.id)));
 }
 
 class LockLine {

@@ -203,9 +203,7 @@ export function medianRows(rows: readonly BenchRow[]): BenchRow[] {
   const groups = new Map<string, BenchRow[]>();
   for (const row of rows) {
     const key = JSON.stringify([row.engine, row.workload]);
-    const group = groups.get(key);
-    if (group === undefined) groups.set(key, [row]);
-    else group.push(row);
+    groups.getOrInsert(key, []).push(row);
   }
   return [...groups.values()].map(medianRow);
 }

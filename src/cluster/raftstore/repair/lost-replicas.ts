@@ -68,8 +68,7 @@ export class LostReplicas {
       this.#host.admin.confChanges.setLost(storeId, []);
     }
     for (const [storeId, some] of followers) {
-      const watched = this.#watched.get(storeId) ?? unknownStore();
-      this.#watched.set(storeId, watched);
+      const watched = this.#watched.getOrInsertComputed(storeId, unknownStore);
       if (this.#isDue(storeId, watched, some)) void this.#check(storeId, watched, some);
     }
     this.#updateAlarms();
@@ -81,9 +80,7 @@ export class LostReplicas {
       if (!leader.isLeader) continue;
       for (const [peerId, storeId] of leader.region.stores) {
         if (peerId === leader.region.peerId) continue;
-        const known = followers.get(storeId);
-        if (known === undefined) followers.set(storeId, [{ leader, peerId }]);
-        else known.push({ leader, peerId });
+        followers.getOrInsert(storeId, []).push({ leader, peerId });
       }
     }
     return followers;

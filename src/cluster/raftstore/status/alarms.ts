@@ -29,8 +29,7 @@ export class Alarms {
    */
   raise(kind: AlarmKind, detail: string, regionId = 0): void {
     const text = detail.length > DETAIL_LENGTH_MAX ? `${detail.slice(0, DETAIL_LENGTH_MAX)}...` : detail;
-    const ofKind = this.#raised.get(kind) ?? new Map<number, Raised>();
-    this.#raised.set(kind, ofKind);
+    const ofKind = this.#raised.getOrInsertComputed(kind, () => new Map<number, Raised>());
     const raised = ofKind.get(regionId);
     if (raised !== undefined) {
       raised.detail = text;

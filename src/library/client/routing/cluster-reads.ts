@@ -76,9 +76,7 @@ export class ClusterReads {
         }
       }
       regions.push(route);
-      const keys = groups.get(route);
-      if (keys === undefined) groups.set(route, [key]);
-      else keys.push(key);
+      groups.getOrInsert(route, []).push(key);
     }
     if (groups.size <= 1) {
       return sendToOne(regions[0] ?? routes.byId(call.at?.regionId ?? 0) ?? routes.list[0]);

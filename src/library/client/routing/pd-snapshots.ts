@@ -197,9 +197,7 @@ class Probes {
       this.acceptedMs = this.#regions.nowMs();
       this.#accepting.add(route);
     };
-    const probing = this.#byRoute.get(route) ?? this.#probe(route).then(onEnd, () => undefined);
-    this.#byRoute.set(route, probing);
-    return probing;
+    return this.#byRoute.getOrInsertComputed(route, () => this.#probe(route).then(onEnd, () => undefined));
   }
 
   /**

@@ -34,12 +34,9 @@ export class IngestServer {
   /** Resolves to undefined if a staged file is missing, and nothing was ingested. @throws as Db.ingest */
   ingest(member: string, request: Ingest): Promise<Ingested | undefined> {
     const prefix = stagedPrefix({ member, stagedMs: request.stagedMs }, request.number);
-    let running = this.#running.get(prefix);
-    if (running === undefined) {
-      running = this.#run(prefix, request).finally(() => this.#running.delete(prefix));
-      this.#running.set(prefix, running);
-    }
-    return running;
+    return this.#running.getOrInsertComputed(prefix, () =>
+      this.#run(prefix, request).finally(() => this.#running.delete(prefix)),
+    );
   }
 
   /** Removes the staged files of the member that has `left`, and the old ones of members that are not connected. */

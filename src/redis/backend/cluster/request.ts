@@ -57,9 +57,7 @@ export class Caller {
 export function giveBack(requests: readonly Request[]): void {
   const byCaller = new Map<Caller, Request[]>();
   for (const request of requests) {
-    const own = byCaller.get(request.caller);
-    if (own === undefined) byCaller.set(request.caller, [request]);
-    else own.push(request);
+    byCaller.getOrInsert(request.caller, []).push(request);
   }
   for (const [caller, own] of byCaller) {
     caller.waiting = own.concat(caller.waiting);

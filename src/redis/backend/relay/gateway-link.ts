@@ -178,8 +178,7 @@ class ClusterReplicaCounts implements ReplicaCounts {
     const replicasOf = (region: RegionStatus): number => {
       const { regionId, role, committed, progress, leaderStore } = region;
       if (role !== 'leader') return guaranteedIn(region);
-      const goal = goals.get(regionId) ?? committed;
-      goals.set(regionId, goal);
+      const goal = goals.getOrInsert(regionId, committed);
       const holders = progress.filter((one) => one.storeId !== leaderStore && one.match >= goal);
       return Math.max(holders.length, guaranteedIn(region));
     };

@@ -109,9 +109,7 @@ export class Group {
     for (const key of keys) {
       const value = this.#pending.get(key);
       if (value === undefined) continue;
-      const owned = byOwner.get(numberIn(value)) ?? [];
-      owned.push(key);
-      byOwner.set(numberIn(value), owned);
+      byOwner.getOrInsert(numberIn(value), []).push(key);
     }
     this.consumers.prefetch(() => byOwner.keys());
     for (const [owner, owned] of byOwner) this.consumers.byNumber(owner).pendingIds.prefetchKeys(() => owned, true);

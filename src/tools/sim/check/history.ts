@@ -27,8 +27,7 @@ export class History {
 
   begin(client: string, key: string, call: RegisterCall): OpenCall {
     const recorded: Recorded = { begin: ++this.#positions, end: undefined, call, client };
-    let calls = this.#byKey.get(key);
-    if (calls === undefined) this.#byKey.set(key, (calls = new Set()));
+    const calls = this.#byKey.getOrInsertComputed(key, () => new Set());
     calls.add(recorded);
     return {
       done: (answered) => {

@@ -92,8 +92,7 @@ export class MembershipWatch {
     if (this.#checked.has(name)) return;
     this.#checked.add(name);
     const [before, after] = [storeIds(fields['votersBefore']), storeIds(fields['voters'])];
-    const voterDisks = this.#voterDisks.get(regionId) ?? new Map<number, number>();
-    this.#voterDisks.set(regionId, voterDisks);
+    const voterDisks = this.#voterDisks.getOrInsertComputed(regionId, () => new Map<number, number>());
     const diskOf = (id: number): number => this.#disks.get(id) ?? 1;
     for (const id of after) if (!before.includes(id)) voterDisks.set(id, diskOf(id));
     const leaving = before.filter((id) => !after.includes(id));

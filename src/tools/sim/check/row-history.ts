@@ -159,9 +159,7 @@ export class RowHistory {
   }
 
   #writesOf(key: string): RowWrite[] {
-    let writes = this.#writes.get(key);
-    if (writes === undefined) this.#writes.set(key, (writes = [INITIAL]));
-    return writes;
+    return this.#writes.getOrInsertComputed(key, () => [INITIAL]);
   }
 
   /** The windows of a row that overlap `span`. */

@@ -195,8 +195,7 @@ class Versions {
 
   constructor(written: Iterable<WrittenRow>) {
     for (const { key, version, value } of written) {
-      let versions = this.#byKey.get(key);
-      if (versions === undefined) this.#byKey.set(key, (versions = new Map<number, Value>()));
+      const versions = this.#byKey.getOrInsertComputed(key, () => new Map<number, Value>());
       // If a version occurs more than once, the newest occurrence comes first.
       if (versions.has(version)) continue;
       versions.set(version, value);

@@ -198,8 +198,7 @@ class Judge {
   #absentVersion(txn: Txn, key: string): Version {
     const { absent } = this.#versionsOf(key);
     if (absent.length === 1) return NOTHING;
-    let horizon = this.#horizons.get(txn);
-    if (horizon === undefined) this.#horizons.set(txn, (horizon = this.#horizonOf(txn)));
+    const horizon = this.#horizons.getOrInsertComputed(txn, () => this.#horizonOf(txn));
     const commitOf = (i: number): number => this.#byId.get((absent[i] as Version).writer)?.commit as number;
     const later = lowerBound(absent, (_, i) => !(i > 0 && commitOf(i) > horizon));
     return absent[later - 1] as Version;
@@ -268,8 +267,7 @@ function versionsOf(committed: readonly Txn[]): Map<string, Versions> {
   for (const txn of committed) {
     const keys = new Set(txn.ops.flatMap((op) => (op.type === 'write' ? [op.key] : [])));
     for (const key of keys) {
-      let list = versions.get(key);
-      if (list === undefined) versions.set(key, (list = new Versions()));
+      const list = versions.getOrInsertComputed(key, () => new Versions());
       list.add(txn.id, lastWrite(txn, key)?.isDelete ?? false);
     }
   }

@@ -200,9 +200,7 @@ export class MemTree {
   crash(space: Space, chooser: TreeCrashChooser): MemTree {
     const found = new Map<MemDirectoryNode, Map<string, MemNode>>();
     const entriesOf = (directory: MemDirectoryNode): Map<string, MemNode> => {
-      let entries = found.get(directory);
-      if (entries === undefined) found.set(directory, (entries = new Map(directory.durable)));
-      return entries;
+      return found.getOrInsertComputed(directory, () => new Map(directory.durable));
     };
     for (const { change, path, to, effects } of this.#unsynced) {
       const isKept = chooser.keepChange(change, path, to);

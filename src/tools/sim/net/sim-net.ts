@@ -86,12 +86,7 @@ export class SimNet {
 
   link(from: string, to: string): Link {
     const name = `${from}>${to}`;
-    let link = this.#links.get(name);
-    if (link === undefined) {
-      link = new Link(this.#linkOptions, this.#world.random(`link ${name}`));
-      this.#links.set(name, link);
-    }
-    return link;
+    return this.#links.getOrInsertComputed(name, () => new Link(this.#linkOptions, this.#world.random(`link ${name}`)));
   }
 
   /** Heals all links and restores their original settings. */

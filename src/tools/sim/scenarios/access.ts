@@ -76,9 +76,7 @@ class AccessRun {
   }
 
   #secretOf(owner: string): RotatingSecret {
-    const secret = this.#secrets.get(owner) ?? new RotatingSecret(SECRETS[0]);
-    this.#secrets.set(owner, secret);
-    return secret;
+    return this.#secrets.getOrInsertComputed(owner, () => new RotatingSecret(SECRETS[0]));
   }
 
   #adminOf(env: Env): ClusterAdmin {
