@@ -19,12 +19,15 @@ export async function confirm(what: string, signal: AbortSignal, declined = 'Not
   const terminal = createInterface({ input: stdin, output: stderr });
   // The prompt reads Ctrl-C as a key, so the terminal sends no signal.
   terminal.on('SIGINT', () => process.emit('SIGINT', 'SIGINT'));
+  // The question stays open if the input ends, and under Deno also after Ctrl-D. Both decline.
+  const closed = new Promise<string>((resolve) => terminal.once('close', () => resolve('')));
   try {
-    const answer = await terminal.question(`${harmless(what)}? [y/N] `, { signal });
+    const question = terminal.question(`${harmless(what)}? [y/N] `, { signal });
+    const answer = await Promise.race([closed, question]);
     if (/^y(es)?$/i.test(answer.trim())) return;
   } catch (error) {
     signal.throwIfAborted();
-    // Ctrl-D rejects the question with an AbortError, and declines.
+    // Under Node and Bun, Ctrl-D rejects the question with an AbortError.
     if (!(error instanceof Error && error.name === 'AbortError')) throw error;
   } finally {
     terminal.close();
