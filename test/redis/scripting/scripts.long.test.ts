@@ -133,6 +133,16 @@ describe('limits of scripts', () => {
     expect(await f.eval('return 1')).toBe('1');
   });
 
+  it('counts copied bytes as work, so it can end a short loop that copies large strings', async () => {
+    const f = await ScriptFixture.embedded();
+    f.tickMs = 100;
+    // The loop itself is too short for the 50 checks of time after which a script pauses.
+    f.send('EVAL', 'for i = 1, 200 do local copy = i .. ARGV[1] end', '0', Buffer.alloc(2 ** 20));
+    await f.pause();
+    await f.peers.after('SCRIPT KILL');
+    expect(await f.client.read()).toBe(KILLED);
+  });
+
   it.each([
     ['memory', `local s = ARGV[1] s = s${' .. s'.repeat(15)} return s${' .. s'.repeat(70)}`],
     ['stack', "return ('a'):rep(5e5):find(('a?'):rep(5e5))"],
