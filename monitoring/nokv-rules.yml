@@ -70,7 +70,9 @@ groups:
           summary: 'Compaction of {{ $labels.instance }} is behind'
           description: 'A level is {{ $value | humanize }} times as full as it should be: reads and space suffer, then writers.'
       - alert: NokvBackgroundFails
-        expr: increase(nokv_compaction_failures_total[15m]) + increase(nokv_flush_failures_total[15m]) > 0
+        expr: >-
+          increase(nokv_compaction_failures_total[15m]) + increase(nokv_flush_failures_total[15m]) > 0
+          or on (job, instance) nokv_alarm{kind="background-failed"} > 0
         labels:
           severity: critical
         annotations:

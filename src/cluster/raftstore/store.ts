@@ -172,7 +172,7 @@ export class Store implements StoreService {
 
   #tick(): void {
     const { applier, destroyer, sender, receiver, stall, hibernation } = this.#components;
-    const { clocks, handover, loop, merges, orphanedData, truncator } = this.#components;
+    const { clocks, db, handover, loop, merges, orphanedData, truncator } = this.#components;
     if (checksInvariants(this.#env)) this.#checkInvariants();
     if (this.#failure !== '') return;
     this.addressBook.ban(this.regions.cluster.record.bannedStores);
@@ -181,7 +181,7 @@ export class Store implements StoreService {
     this.bootstrap.tick();
     sender.tick();
     receiver.tick();
-    checkSelf(this.regions, this.syncer, stall);
+    checkSelf(this.regions, this.syncer, stall, db.db.parts.background().lastingFailure);
     if (this.#failure !== '') return;
     hibernation.tick();
     clocks.tick();
@@ -296,8 +296,16 @@ export class Store implements StoreService {
   }
 }
 
-/** Measures a store at every tick, raises the alarms of its disk, and passes the results to fitness.ts. */
-function checkSelf({ alarms, fitness, space, timestamps }: Regions, syncer: LogSyncer, stall: WriteStall): void {
+/**
+ * Measures a store at every tick, raises the alarms of its disk, and passes the results to fitness.ts. `jobFailure` is
+ * the error with which its flushes or compactions keep failing.
+ */
+function checkSelf(
+  { alarms, fitness, space, timestamps }: Regions,
+  syncer: LogSyncer,
+  stall: WriteStall,
+  jobFailure: Error | undefined,
+): void {
   syncer.checkHung();
   stall.tick(alarms);
   space.tick();
@@ -305,6 +313,9 @@ function checkSelf({ alarms, fitness, space, timestamps }: Regions, syncer: LogS
   const isFull = space.isFull || stall.isOutOfSpace;
   if (isFull) alarms.raise('disk-full', space.isFull ? space.description : stall.reason);
   else alarms.clear('disk-full');
+  // A store that is full or stalled has an alarm that names the cause already.
+  if (jobFailure === undefined || isFull || stall.reason !== '') alarms.clear('background-failed');
+  else alarms.raise('background-failed', jobFailure.message);
   const vitals = {
     // A brimful store that took over would depose the leader, and then fail to store its own vote.
     isStalled: stall.reason !== '' || stall.cannotOpenFiles || space.isBrimful,

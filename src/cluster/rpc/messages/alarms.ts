@@ -56,6 +56,11 @@ const ALARM_RULES = {
     help: 'Check the kernel log of the machine. Before you replace the disk, move the replicas away with: nokv stores drain STORE',
     severity: 'failure',
   },
+  'background-failed': {
+    meaning: 'cannot flush or compact its data',
+    help: 'Check the log and the disk of the node. If the alarm stays after you have removed the cause, restart the node',
+    severity: 'failure',
+  },
   descriptors: {
     meaning: 'is short of file descriptors',
     help: 'Raise the limit (ulimit -n, or LimitNOFILE in a systemd unit), and restart the node',

@@ -107,7 +107,9 @@ const RULES: readonly Rule[] = [
     id: 'background-failed',
     severity: 'error',
     summary: 'The last flush or compaction failed.',
-    evidence: (_, { stats }) => textAt(stats, 'compaction.last_error'),
+    // The alarm of a node becomes a finding with the same id.
+    evidence: (_, { stats }) =>
+      !alarmsIn(stats).some(({ kind }) => kind === 'background-failed') && textAt(stats, 'compaction.last_error'),
     advice: 'Remove the cause. To check for corruption, run "nokv doctor --workdir" on its directory.',
     command: 'stats',
   },
