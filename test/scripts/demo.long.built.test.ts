@@ -64,6 +64,7 @@ it.runIf(hasPosix('a shell script as npm'))('the set-up installs only what is mi
   for (const name of ['setup.mjs', 'lib/node-version.mjs', 'lib/nokv.mjs', 'lib/usage.mjs']) {
     cpSync(join(ROOT, 'scripts', name), join(root, 'scripts', name));
   }
+  cpSync(join(ROOT, 'package.json'), join(root, 'package.json'));
   const packages = {
     '': {},
     'node_modules/a': { version: '2.0.0' },
