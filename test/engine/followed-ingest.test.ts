@@ -6,7 +6,7 @@ import { TableWriter } from '../../src/engine/external/table-writer.js';
 import { walName } from '../../src/engine/files/file-names.js';
 import type { MemFs } from '../../src/tools/sim/env/mem-fs.js';
 import type { SimEnv } from '../../src/tools/sim/env/sim-env.js';
-import { RUN_MANUALLY } from '../../src/tools/sim/env/sim-executor.js';
+import { RUN_MANUALLY } from '../support/step-policy.js';
 import { createDbEnv, FLUSH_MANUALLY, openSim, rowsOf, TINY, WORKDIR } from './db-fixture.js';
 
 async function ingest(db: Db, env: SimEnv, key: string): Promise<void> {

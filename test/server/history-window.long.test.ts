@@ -7,11 +7,11 @@ import { SafePoint } from '../../src/cluster/raftstore/peer-maintenance.js';
 import type { RegionMeta } from '../../src/cluster/raftstore/region/metadata.js';
 import { BLANK_RECORD } from '../../src/cluster/rpc/messages/cluster-record.js';
 import { openInspection } from '../../src/engine/inspect/open-inspection.js';
-import { spaceReport } from '../../src/engine/inspect/space-report.js';
 import { ClusterAdmin } from '../../src/library/client/admin/cluster-admin.js';
 import { readKeptHistory } from '../../src/tools/diagnose/inspect/kept-history.js';
 import { SeedHooks } from '../../src/tools/sim/hooks.js';
 import { SimulatedCluster, timesOf } from '../support/simulated-cluster.js';
+import { spaceReport } from '../support/space-report.js';
 import { text } from '../support/utf8.js';
 
 const TIMES = timesOf(250);

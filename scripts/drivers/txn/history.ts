@@ -3,11 +3,12 @@
 import { createNodeEnv } from '../../../src/env/node-env.js';
 import type { Value } from '../../../src/tools/sim/check/register.js';
 import { TransactionHistory } from '../../../src/tools/sim/check/transaction-history.js';
-import { readWorkdir, type WrittenRow } from '../../../src/tools/sim/nodes/workdir.js';
+import type { WrittenRow } from '../../../src/tools/sim/nodes/workdir.js';
 import { AMOUNT } from '../../../src/tools/sim/workloads/bank.js';
 import { check } from '../chaos/run.js';
 import { checkMoney } from './money.js';
 import { plant } from './plant.js';
+import { readWorkdir } from './read-workdir.js';
 import { readRecords, type SavedTransaction } from './records.js';
 import { ACCOUNTS, regionOf } from './rows.js';
 

@@ -9,7 +9,7 @@
  * Cost: reads all keys and inline values of all tables once.
  */
 
-import { runSliced, runWhole } from '../../base/time/sliced-work.js';
+import { runSliced } from '../../base/time/sliced-work.js';
 import type { SegmentReport } from '../compaction/gc-picker.js';
 import type { Finding } from '../corruption/findings.js';
 import { sumOfStoredBytes, type WorkdirFile } from '../files/workdir-files.js';
@@ -54,13 +54,8 @@ export interface SpaceReport {
 
 /**
  * `inspection` has everything open. `ratio`: share of garbage from which a segment is collected. `kept`: the safe point
- * of a node.
+ * of a node. The call reports its progress through the tables, and stops at the signal.
  */
-export function spaceReport(inspection: Inspection, ratio: number, kept?: History): SpaceReport {
-  return reportOf(inspection, runWhole(judgeEntries(inspection, kept)), ratio, kept);
-}
-
-/** Like `spaceReport`, but reports its progress through the tables, and stops at the signal. */
 export async function measureSpace(
   inspection: Inspection,
   ratio: number,
@@ -74,7 +69,8 @@ export async function measureSpace(
   return reportOf(inspection, judged, ratio, kept);
 }
 
-function reportOf(
+/** Builds the report from the result of `judgeEntries`. */
+export function reportOf(
   inspection: Inspection,
   judged: JudgedEntries,
   ratio: number,

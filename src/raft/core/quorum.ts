@@ -19,10 +19,6 @@ export const VOTE_LOST = 2;
 export const VOTE_WON = 3;
 export type VoteResult = typeof VOTE_PENDING | typeof VOTE_LOST | typeof VOTE_WON;
 
-export function indexText(index: number): string {
-  return index === INDEX_INFINITE ? '∞' : String(index);
-}
-
 /** A set of node ids, iterated in ascending order. Groups are small: a sorted array beats a Set. */
 export class IdSet {
   readonly #ids: number[] = [];
@@ -107,22 +103,6 @@ export class MajorityConfig extends IdSet {
     if (granted >= quorum) return VOTE_WON;
     return granted + missing >= quorum ? VOTE_PENDING : VOTE_LOST;
   }
-
-  /** Draws one bar per voter, for tests and debugging. */
-  describe(acked: AckedIndexer): string {
-    const count = this.size;
-    if (count === 0) return '<empty majority quorum>';
-    const rows = this.ids.map((id) => ({ id, index: acked.ackedIndex(id) }));
-    const indexes = rows.map((row) => Math.max(0, row.index)).sort((a, b) => a - b);
-    let text = `${' '.repeat(count)}    idx\n`;
-    for (const { id, index } of rows) {
-      // Equal indexes have equal bars: the rank of the first of them.
-      const bar = indexes.indexOf(Math.max(0, index));
-      text += index === -1 ? `?${' '.repeat(count)}` : `${'x'.repeat(bar)}>${' '.repeat(count - bar)}`;
-      text += ` ${indexText(Math.max(0, index)).padStart(5)}    (id=${hex(id)})\n`;
-    }
-    return text;
-  }
 }
 
 /** Two majorities that must agree; `outgoing` is empty unless a change is under way. */
@@ -164,10 +144,6 @@ export class JointConfig {
     if (incoming === outgoing) return incoming;
     if (incoming === VOTE_LOST || outgoing === VOTE_LOST) return VOTE_LOST;
     return VOTE_PENDING;
-  }
-
-  describe(acked: AckedIndexer): string {
-    return new MajorityConfig(this.ids()).describe(acked);
   }
 
   /** "(1 2)" or "(1 2)&&(1 2 3)" */

@@ -14,9 +14,9 @@ import { diagnoseCluster } from '../../../src/tools/diagnose/checks/cluster-chec
 import type { Diagnosis } from '../../../src/tools/diagnose/checks/diagnosis.js';
 import { diagnoseProcess } from '../../../src/tools/diagnose/checks/process-checks.js';
 import { clusterSurvey, type ControlPlaneAnswer } from '../../../src/tools/diagnose/cluster-survey.js';
-import { RUN_MANUALLY } from '../../../src/tools/sim/env/sim-executor.js';
 import { type OpenedDb, openSim, TINY } from '../../engine/db-fixture.js';
 import { leaderStatus, regionStatus, statusesOf } from '../../library/client/admin/node-statuses.js';
+import { RUN_MANUALLY } from '../../support/step-policy.js';
 
 describe('diagnoseProcess', () => {
   function found({ db, env }: OpenedDb, more: object = {}, healthProblem = ''): string[] {

@@ -1,7 +1,8 @@
 /** A caller waits only for the background work that it needs. */
 
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { RUN_MANUALLY, type StepPolicy } from '../../../src/tools/sim/env/sim-executor.js';
+import type { StepPolicy } from '../../../src/tools/sim/env/sim-executor.js';
+import { RUN_MANUALLY } from '../../support/step-policy.js';
 import { FLUSH_MANUALLY, type OpenedDb, openSim, TINY, WORKDIR } from '../db-fixture.js';
 
 const ROW = Buffer.alloc(1000);

@@ -9,8 +9,8 @@ import { openDb } from '../../../src/engine/db.js';
 import type { BuiltTable } from '../../../src/engine/external/built-table.js';
 import { INGEST_LANE } from '../../../src/engine/external/ingest.js';
 import { TableWriter, type TableWriterOptions } from '../../../src/engine/external/table-writer.js';
-import { RUN_MANUALLY } from '../../../src/tools/sim/env/sim-executor.js';
 import { createFile } from '../../support/files.js';
+import { RUN_MANUALLY } from '../../support/step-policy.js';
 import { openSim, reopen, rowsOf, text, TINY, WORKDIR, killAndReopen } from '../db-fixture.js';
 import { openForTest } from '../open-for-test.js';
 

@@ -4,7 +4,6 @@ import { type Finding, type ReportedRange, reportedRangeOf } from '../../../src/
 import { type CheckReport, checkWorkdir } from '../../../src/engine/inspect/check-workdir.js';
 import { manifestReport } from '../../../src/engine/inspect/manifest-report.js';
 import { type Inspection, openInspection } from '../../../src/engine/inspect/open-inspection.js';
-import { spaceReport } from '../../../src/engine/inspect/space-report.js';
 import { dumpTableFile } from '../../../src/engine/inspect/table-report.js';
 import { valueLogReport } from '../../../src/engine/inspect/value-log-report.js';
 import { checkWalFile, dumpWals } from '../../../src/engine/inspect/wal-report.js';
@@ -13,6 +12,7 @@ import { encodeKey, FAMILY_DEFAULT, FAMILY_SYSTEM, keySuccessor } from '../../..
 import type { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
 import { createSimEnv } from '../../../src/tools/sim/env/sim-env.js';
 import { createFile } from '../../support/files.js';
+import { spaceReport } from '../../support/space-report.js';
 import { createDbEnv, filesBelow, flip, type OpenedDb, openSim, text, TINY, WORKDIR } from '../db-fixture.js';
 import { openForTest } from '../open-for-test.js';
 import { diskOf } from './disk-state.js';

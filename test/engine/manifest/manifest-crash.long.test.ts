@@ -3,8 +3,8 @@ import { IoError, ReadOnlyError } from '../../../src/base/errors.js';
 import { runBlocking } from '../../../src/base/files/sync-steps.js';
 import { ManifestLog } from '../../../src/engine/manifest/manifest-log.js';
 import { loadManifest, readManifest } from '../../../src/engine/manifest/manifest-reader.js';
-import { forEachCrash } from '../../../src/tools/sim/env/mem-crash.js';
 import { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
+import { forEachCrash } from '../../support/crash-states.js';
 import { repetitions } from '../../support/depth.js';
 import { edit, INIT, WORKDIR } from './edits.js';
 

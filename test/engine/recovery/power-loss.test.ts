@@ -7,7 +7,7 @@ import { openDb } from '../../../src/engine/db.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
 import { LOSE_UNSYNCED } from '../../../src/tools/sim/env/mem-crash.js';
 import type { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
-import { RUN_MANUALLY } from '../../../src/tools/sim/env/sim-executor.js';
+import { RUN_MANUALLY } from '../../support/step-policy.js';
 import { createDbEnv, type OpenedDb, openSim, text, TINY, UNSYNCED, WORKDIR } from '../db-fixture.js';
 
 const SEPARATED: OpenOptions = { ...UNSYNCED, valueThreshold: 100 };

@@ -11,10 +11,10 @@ import { checkWalFile } from '../../../src/engine/inspect/wal-report.js';
 import { loadManifest } from '../../../src/engine/manifest/manifest-reader.js';
 import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../../src/tools/sim/env/mem-crash.js';
 import { MemFs } from '../../../src/tools/sim/env/mem-fs.js';
-import { RUN_MANUALLY } from '../../../src/tools/sim/env/sim-executor.js';
 import { readContent } from '../../crash/history.js';
 import { type Opened, openOn, SMALL, WORKDIR } from '../../crash/simulation.js';
 import { overwrite } from '../../support/files.js';
+import { RUN_MANUALLY } from '../../support/step-policy.js';
 import { createDbEnv, filesBelow, flip } from '../db-fixture.js';
 
 const CORRUPT = { code: 'NOKV_CORRUPTION' };

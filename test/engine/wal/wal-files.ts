@@ -1,6 +1,7 @@
 /** Builds small write-ahead log segments for the tests, and reads them back as plain rows. */
 
 import { viewOf } from '../../../src/base/bytes/codec.js';
+import { runBlocking } from '../../../src/base/files/sync-steps.js';
 import { type LogHeaderInit, RECORD_HEADER_BYTES } from '../../../src/base/record-log/record-log.js';
 import {
   entryBytes,
@@ -16,7 +17,14 @@ import {
   putEntryHeader,
 } from '../../../src/engine/entry.js';
 import { encodeKey, FAMILY_DEFAULT } from '../../../src/engine/key.js';
-import { loadWal, replayWal, type WalContext, type WalReplay } from '../../../src/engine/wal/reader.js';
+import {
+  type LoadedWal,
+  loadWal,
+  replayWalSteps,
+  type WalContext,
+  type WalReplay,
+  type WalVisitor,
+} from '../../../src/engine/wal/reader.js';
 import type { WalWriter } from '../../../src/engine/wal/writer.js';
 
 export const WAL_PATH = 'w/00009.wal';
@@ -81,4 +89,9 @@ export function readRows(fs: Parameters<typeof loadWal>[0], context: WalContext,
     },
   });
   return { rows, replay };
+}
+
+/** Replays a whole segment without a pause. */
+export function replayWal(wal: LoadedWal, context: WalContext, visitor: WalVisitor): WalReplay {
+  return runBlocking(replayWalSteps(wal, context, visitor));
 }

@@ -9,11 +9,11 @@ import type { Tail } from '../../../src/base/record-log/record-log-tail.js';
 import { type LogPosition, RECORD_HEADER_BYTES } from '../../../src/base/record-log/record-log.js';
 import { entryFault } from '../../../src/engine/entry.js';
 import { BatchScanner, RecordCounts } from '../../../src/engine/wal/format.js';
-import { loadWal, readWalHeader, replayWal, type WalContext } from '../../../src/engine/wal/reader.js';
+import { loadWal, readWalHeader, type WalContext } from '../../../src/engine/wal/reader.js';
 import { WalWriter } from '../../../src/engine/wal/writer.js';
 import { FakeFs } from '../../base/record-log/fake-fs.js';
 import { seeds } from '../../support/depth.js';
-import { appendBatch, readRows, type Row, WAL_INIT, WAL_PATH } from './wal-files.js';
+import { appendBatch, readRows, replayWal, type Row, WAL_INIT, WAL_PATH } from './wal-files.js';
 
 const SAME_BOOT: WalContext = { bootId: 'boot-a' };
 const OTHER_BOOT: WalContext = { bootId: 'boot-b' };

@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { openInspection } from '../../../src/engine/inspect/open-inspection.js';
-import { spaceReport } from '../../../src/engine/inspect/space-report.js';
+import { spaceReport } from '../../support/space-report.js';
 import { WORKDIR } from '../db-fixture.js';
 import { openWatched } from './watch-fixture.js';
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../../src/engine/db.js';
 import { LOSE_UNSYNCED } from '../../../src/tools/sim/env/mem-crash.js';
-import { RUN_MANUALLY } from '../../../src/tools/sim/env/sim-executor.js';
+import { RUN_MANUALLY } from '../../support/step-policy.js';
 import { createDbEnv, openSim, text, TINY, WORKDIR } from '../db-fixture.js';
 import { openForTest } from '../open-for-test.js';
 

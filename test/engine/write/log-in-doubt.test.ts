@@ -3,7 +3,7 @@
  */
 
 import { describe, expect, it } from 'vitest';
-import { RUN_MANUALLY } from '../../../src/tools/sim/env/sim-executor.js';
+import { RUN_MANUALLY } from '../../support/step-policy.js';
 import { killAndReopen, type OpenedDb, openSim, text, TINY } from '../db-fixture.js';
 
 const INLINE = { ...TINY, valueThreshold: 1024 * 1024, memtableCount: 6, autoCompaction: false };

@@ -3,7 +3,7 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { KIB } from '../../../src/base/limits.js';
 import type { Db } from '../../../src/library/types/embedded.js';
-import { RUN_MANUALLY } from '../../../src/tools/sim/env/sim-executor.js';
+import { RUN_MANUALLY } from '../../support/step-policy.js';
 import { LocalMachine } from './local-machine.js';
 
 const READER = { readOnly: true, memtableBytes: 64 * KIB, memtableCount: 2 };

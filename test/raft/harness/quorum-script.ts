@@ -8,13 +8,8 @@
  * result is computed in other ways, too; one that differs is printed.
  */
 
-import {
-  INDEX_INFINITE,
-  indexText,
-  JointConfig,
-  MajorityConfig,
-  type AckedIndexer,
-} from '../../../src/raft/core/quorum.js';
+import { hex } from '../../../src/raft/core/ids.js';
+import { INDEX_INFINITE, JointConfig, MajorityConfig, type AckedIndexer } from '../../../src/raft/core/quorum.js';
 import type { ScriptCase } from '../../support/datadriven-file.js';
 import { mustScan, parseUint, ScriptError } from './go-parse.js';
 
@@ -120,13 +115,13 @@ function runJointCommitted(incoming: MajorityConfig, outgoing: MajorityConfig, a
   const index = joint.committedIndex(acks);
   const swapped = new JointConfig(outgoing, incoming).committedIndex(acks);
   const symmetry = swapped === index ? '' : `${indexText(swapped)} <-- via symmetry\n`;
-  return `${joint.describe(acks)}${symmetry}${indexText(index)}\n`;
+  return `${describeAcks(new MajorityConfig(joint.ids()), acks)}${symmetry}${indexText(index)}\n`;
 }
 
 function runMajorityCommitted(voters: MajorityConfig, answers: ReadonlyMap<number, number>): string {
   const acks = new Acks(answers);
   const index = voters.committedIndex(acks);
-  let text = voters.describe(acks);
+  let text = describeAcks(voters, acks);
   const compare = (other: number, how: string): void => {
     if (other !== index) text += `${indexText(other)} <-- ${how}`;
   };
@@ -155,4 +150,24 @@ function committedByCounting(voters: MajorityConfig, acks: AckedIndexer): number
     if (reached > voters.size / 2 && candidate > best) best = candidate;
   }
   return best;
+}
+
+function indexText(index: number): string {
+  return index === INDEX_INFINITE ? '∞' : String(index);
+}
+
+/** Draws one bar per voter, as etcd's scripts expect it. */
+function describeAcks(voters: MajorityConfig, acked: AckedIndexer): string {
+  const count = voters.size;
+  if (count === 0) return '<empty majority quorum>';
+  const rows = voters.ids.map((id) => ({ id, index: acked.ackedIndex(id) }));
+  const indexes = rows.map((row) => Math.max(0, row.index)).sort((a, b) => a - b);
+  let text = `${' '.repeat(count)}    idx\n`;
+  for (const { id, index } of rows) {
+    // Equal indexes have equal bars: the rank of the first of them.
+    const bar = indexes.indexOf(Math.max(0, index));
+    text += index === -1 ? `?${' '.repeat(count)}` : `${'x'.repeat(bar)}>${' '.repeat(count - bar)}`;
+    text += ` ${indexText(Math.max(0, index)).padStart(5)}    (id=${hex(id)})\n`;
+  }
+  return text;
 }

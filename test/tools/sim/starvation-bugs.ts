@@ -1,7 +1,7 @@
 /** The entries of known-bugs.ts that starve a call or change the order of writes. */
 
-import { seedOfPair } from '../../../src/tools/sim/scenarios/progress/pairs.js';
 import type { KnownBug } from './known-bugs.js';
+import { seedOfPair } from './pair-seeds.js';
 
 function starves(name: string, edit: [string, string, string], seed?: number): KnownBug {
   const [file, search, replace] = edit;

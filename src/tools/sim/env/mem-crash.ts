@@ -1,7 +1,4 @@
-/**
- * Crash policies, which decide for each piece of unsynced data whether it reached the disk before a power loss, and an
- * enumeration of all possible crash states.
- */
+/** Crash policies, which decide for each piece of unsynced data whether it reached the disk before a power loss. */
 
 import { Prng } from '../../../base/prng.js';
 import { SECTOR_BYTES } from './mem-file-node.js';
@@ -136,38 +133,4 @@ class SeededChooser implements TreeCrashChooser {
     if (this.#random.chance(this.#keepPercent, 100)) return count - 1;
     return this.#random.below(count - 1);
   }
-}
-
-/**
- * Calls `crash` with one policy for each combination of choices, up to `limit` times. Returns the number of calls and
- * whether they covered all combinations.
- *
- * A later choice may depend on an earlier one (the sectors depend on the size), so the enumeration is depth first: each
- * round repeats the choices up to the last one that can still be incremented.
- */
-export function forEachCrash(
-  crash: (policy: ChosenCrash, round: number) => void,
-  limit: number,
-  fill: 'zeros' | 'garbage' = 'zeros',
-): { rounds: number; complete: boolean } {
-  let answers: number[] = [];
-  for (let round = 0; round < limit; round++) {
-    const counts: number[] = [];
-    crash(
-      {
-        fill,
-        choose: (piece) => {
-          counts.push(piece.count);
-          return answers[counts.length - 1] ?? 0;
-        },
-      },
-      round,
-    );
-    let last = counts.length - 1;
-    while (last >= 0 && (answers[last] ?? 0) + 1 === counts[last]) last--;
-    if (last < 0) return { rounds: round + 1, complete: true };
-    answers = Array.from({ length: last + 1 }, (_, i) => answers[i] ?? 0);
-    answers[last] = (answers[last] as number) + 1;
-  }
-  return { rounds: limit, complete: false };
 }

@@ -29,9 +29,6 @@ export class SimExecutor extends InlineExecutor {
   }
 }
 
-/** A job moves only when the test says so. */
-export const RUN_MANUALLY: StepPolicy = { pause: () => 'manual', steps: () => 1 };
-
 /** Short slices with microtasks and turns between them, drawn from a seed. */
 export function randomSteps(seed: number, stepsMax = 4): StepPolicy {
   const random = new Prng(seed);

@@ -1,6 +1,5 @@
 /** The workdir of a simulated node: its engine options, and readers that inspect it on a copy of the disk. */
 
-import type { Env } from '../../../base/env.js';
 import { CorruptionError } from '../../../base/errors.js';
 import { containsKey } from '../../../base/key-range.js';
 import { wallMsOf } from '../../../base/time/timestamp.js';
@@ -14,7 +13,6 @@ import type { FamilyName, OpenOptions } from '../../../engine/options.js';
 import type { Snapshot } from '../../../engine/read-state/snapshot.js';
 import type { StoredEntry } from '../../../engine/read/entry-scan.js';
 import { type ClusterDb, openClusterDb } from '../../../engine/region/cluster-db.js';
-import { decodeLock } from '../../../engine/store-rows/transaction-rows.js';
 import type { Value } from '../check/register.js';
 import type { MemFs } from '../env/mem-fs.js';
 import { createSimEnv } from '../env/sim-env.js';
@@ -25,7 +23,7 @@ import { withKeyOfDisk } from '../world/encryption.js';
 export const WORKDIR = '/store';
 export const CLUSTER_ID = 'simulated';
 export const FAMILIES: readonly FamilyName[] = ['default', 'lock', 'write'];
-const LOCKS = ROW_FAMILIES.map(locksOf);
+export const LOCKS = ROW_FAMILIES.map(locksOf);
 
 /** Memtables and segments are small, so that flushes and compactions come within seconds. */
 export const ENGINE: OpenOptions = {
@@ -110,32 +108,6 @@ export async function findCorruption(live: MemFs): Promise<string> {
   }
 }
 
-/** The contents of a stopped store's directory. */
-export interface ReadWorkdir {
-  readonly replicas: readonly Replica[];
-  /** The pending values of all lock records that compaction has not dropped, including locks that were resolved. */
-  readonly locks: readonly Value[];
-  /** The GC safe point in wall milliseconds. Before it, only the last version of each row may remain. */
-  readonly keptFromMs: number;
-}
-
-/** Reads the directory of a stopped store. @throws the errors of `openClusterDb` */
-export async function readWorkdir(env: Env, workdir: string): Promise<ReadWorkdir> {
-  const opened = await openClusterDb(env, workdir, { readOnly: true });
-  try {
-    const locks: Value[] = [];
-    for (const { family, value } of opened.db.storedEntries()) {
-      if (!LOCKS.includes(family) || value === undefined) continue;
-      locks.push(decodeValue(decodeLock(value, workdir).value));
-    }
-    const live = liveRegions(opened, workdir);
-    const keptFromMs = wallMsOf(Math.max(storedFloor(opened), ...live.map((row) => row.safePoint)));
-    return { replicas: replicasOf(opened, live), locks, keptFromMs };
-  } finally {
-    await opened.db.close();
-  }
-}
-
 export function liveRegions({ reader }: ClusterDb, workdir: string): readonly RegionMeta[] {
   const store = reader.get(FAMILY_SYSTEM, STORE_KEY, 1);
   const ids = store === undefined ? [] : decodeStoreRow(store, workdir).regions;
@@ -146,7 +118,7 @@ export function liveRegions({ reader }: ClusterDb, workdir: string): readonly Re
   });
 }
 
-function replicasOf(opened: ClusterDb, live: readonly RegionMeta[], hasIngests = false): readonly Replica[] {
+export function replicasOf(opened: ClusterDb, live: readonly RegionMeta[], hasIngests = false): readonly Replica[] {
   const entries = live.length === 0 ? [] : [...opened.db.storedEntries()];
   return live.map((row) => replicaOf(opened, row, entries, hasIngests ? Math.max(1, row.maxVersion) : undefined));
 }

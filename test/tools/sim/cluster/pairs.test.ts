@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { CALL_KINDS } from '../../../../src/tools/sim/scenarios/progress/calls.js';
-import { LAYOUTS, pairsOf, seedOfPair } from '../../../../src/tools/sim/scenarios/progress/pairs.js';
+import { LAYOUTS, pairsOf } from '../../../../src/tools/sim/scenarios/progress/pairs.js';
+import { seedOfPair } from '../pair-seeds.js';
 
 it.each([1, 777])('the 500 seeds from %i on run every pair of calls in every layout', (first) => {
   const seen = new Set<string>();

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import { FAULT_KINDS } from '../../../../src/tools/sim/plan.js';
 import { runSeeds } from '../../../../src/tools/sim/run-seeds.js';
-import { seedOfPair } from '../../../../src/tools/sim/scenarios/progress/pairs.js';
 import { repetitions } from '../../../support/depth.js';
+import { seedOfPair } from '../pair-seeds.js';
 
 const SETTINGS = { scenario: 'progress', seeds: 1, faults: FAULT_KINDS, stormMs: 0 };
 

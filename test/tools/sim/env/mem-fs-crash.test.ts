@@ -3,9 +3,10 @@
 import { describe, expect, it } from 'vitest';
 import type { FsFile } from '../../../../src/base/env.js';
 import { Prng } from '../../../../src/base/prng.js';
-import { forEachCrash, KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../../../src/tools/sim/env/mem-crash.js';
+import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../../../src/tools/sim/env/mem-crash.js';
 import { MemFs } from '../../../../src/tools/sim/env/mem-fs.js';
 import type { MemFsOptions } from '../../../../src/tools/sim/env/mem-fs.js';
+import { forEachCrash } from '../../../support/crash-states.js';
 import { repetitions } from '../../../support/depth.js';
 
 const SEEDS = Array.from({ length: repetitions(10, 10) }, (_, i) => i + 1);

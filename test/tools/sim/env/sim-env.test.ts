@@ -6,8 +6,9 @@ import { LOSE_UNSYNCED } from '../../../../src/tools/sim/env/mem-crash.js';
 import { MemFs } from '../../../../src/tools/sim/env/mem-fs.js';
 import { SimClock, SIM_START_MS } from '../../../../src/tools/sim/env/sim-clock.js';
 import { createSimEnv, RecordingLog } from '../../../../src/tools/sim/env/sim-env.js';
-import { SimExecutor, RUN_AT_ONCE, RUN_MANUALLY, randomSteps } from '../../../../src/tools/sim/env/sim-executor.js';
+import { SimExecutor, RUN_AT_ONCE, randomSteps } from '../../../../src/tools/sim/env/sim-executor.js';
 import type { StepPolicy } from '../../../../src/tools/sim/env/sim-executor.js';
+import { RUN_MANUALLY } from '../../../support/step-policy.js';
 
 describe('SimClock', () => {
   it('fires timers in the order in which they fall due, each at its time', () => {

@@ -45,20 +45,3 @@ export function pairsOf(seed: number): Pairs {
     probes: CALL_KINDS.filter((_, i) => i % PROBE_GROUPS === group),
   };
 }
-
-/**
- * Returns the first seed that runs this pair. The number changes whenever a kind of call is added, so tests name the
- * pair instead.
- */
-export function seedOfPair(
-  load: CallKind,
-  layout: Layout,
-  probe: CallKind,
-  roundTripMs: Pairs['roundTripMs'] = 50,
-): number {
-  for (let seed = 0; ; seed++) {
-    const one = pairsOf(seed);
-    const hasLoad = one.load === load && one.layout === layout && one.roundTripMs === roundTripMs;
-    if (hasLoad && one.probes.includes(probe)) return seed;
-  }
-}
