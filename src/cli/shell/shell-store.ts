@@ -41,8 +41,6 @@ import {
   type TransactionRows,
 } from './shell-target.js';
 
-export type { ShellPlace };
-
 /** The time limit of a search for tab-completion candidates. */
 const CANDIDATES_MS = 100;
 

@@ -123,16 +123,6 @@ export class Registry {
     return regionsNear(this.#routes.all, ({ route }) => route.start, near).map(regionStatusOf);
   }
 
-  /** Applies a whole report of a store at once. */
-  applyReport(status: NodeStatus, reportedMs: number): void {
-    this.applyRegions(status, status.regions, reportedMs);
-    this.applyStore(
-      status,
-      status.regions.map(({ peerId }) => peerId),
-      reportedMs,
-    );
-  }
-
   /** Applies some replicas of a report. Only those that the store leads count. */
   applyRegions({ storeId, stores }: ReportedStatus, regions: readonly RegionStatus[], reportedMs: number): void {
     for (const region of regions) {

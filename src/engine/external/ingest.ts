@@ -62,7 +62,7 @@ import {
 import { removeTablesLater } from './remove-tables.js';
 import type { StampJob } from './stamp-job.js';
 
-export { INGEST_LANE, type IngestedTable, type IngestOptions, type IngestResult } from './ingest-sources.js';
+export type { IngestedTable, IngestOptions, IngestResult } from './ingest-sources.js';
 import type { RotateOptions } from '../write/write-queue-host.js';
 
 /** The part of the write queue (write-queue.ts) that an ingest needs. */

@@ -100,14 +100,6 @@ export class Histogram {
     if (min < this.#min) this.#min = min;
     if (max > this.#max) this.#max = max;
   }
-
-  /** Visits the buckets that are not empty in value order: counts of values in [lower, upper). */
-  forEachBucket(visit: (lower: number, upper: number, count: number) => void): void {
-    for (let bucket = 0; bucket < BUCKET_COUNT; bucket++) {
-      const count = this.#counts[bucket] as number;
-      if (count > 0) visit(bucketLower(bucket), bucketLower(bucket + 1), count);
-    }
-  }
 }
 
 function bucketOf(value: number): number {
@@ -122,7 +114,7 @@ function bucketOf(value: number): number {
 }
 
 /** Smallest value of a bucket; also the end of the bucket before it. */
-function bucketLower(bucket: number): number {
+export function bucketLower(bucket: number): number {
   if (bucket < 2 * LINEAR_COUNT) return bucket;
   const shift = (bucket >>> LINEAR_BITS) - 1;
   return ((bucket & (LINEAR_COUNT - 1)) + LINEAR_COUNT) * 2 ** shift;

@@ -8,11 +8,6 @@ export function isSameName(a: string, b: string): boolean {
   return a.trim().normalize().toLowerCase() === b.trim().normalize().toLowerCase();
 }
 
-export function listedNames(names: readonly string[], show: (name: string) => string = shown): string {
-  return (
-    names
-      .slice(0, SHOWN_NAMES)
-      .map((name) => show(name))
-      .join(', ') + (names.length > SHOWN_NAMES ? ', ...' : '')
-  );
+export function listedNames(names: readonly string[]): string {
+  return names.slice(0, SHOWN_NAMES).map(shown).join(', ') + (names.length > SHOWN_NAMES ? ', ...' : '');
 }

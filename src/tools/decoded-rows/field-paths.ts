@@ -35,17 +35,14 @@ export function firstStep(name: string, has: (name: string) => boolean): [field:
   return [field, name.slice(field.length + 1)];
 }
 
-/**
- * Returns the field of a row that a column names, or undefined if the row lacks it. Unless `isDeep`, a column is never
- * a path.
- */
-export function fieldAt(row: unknown, column: string, isDeep: boolean): { readonly value: unknown } | undefined {
+/** Returns the field of a row that a column names, or undefined if the row lacks it. A column may be a path. */
+export function fieldAt(row: unknown, column: string): { readonly value: unknown } | undefined {
   let [value, rest]: [unknown, string | undefined] = [row, column];
   while (rest !== undefined) {
     if (!isPlainObject(value)) return undefined;
     const parent: Fields = value;
     const has = (name: string): boolean => Object.hasOwn(parent, name);
-    const step: [string, string?] = isDeep ? firstStep(rest, has) : [rest];
+    const step: [string, string?] = firstStep(rest, has);
     if (!has(step[0])) return undefined;
     [value, rest] = [parent[step[0]], step[1]];
   }

@@ -3,14 +3,14 @@ import { snapshotOf } from '../../../src/cluster/pd/cluster-view.js';
 import { Registry } from '../../../src/cluster/pd/registry.js';
 import type { ClusterSnapshot } from '../../../src/cluster/pd/schedule/snapshot.js';
 import { StoreCommands } from '../../../src/cluster/pd/store-commands.js';
-import { regionOf, statusOf } from './reports.js';
+import { applyReport, regionOf, statusOf } from './reports.js';
 
 it('mistakes neither a burst for sustained load, nor a new leader for an idle one', () => {
   const registry = new Registry([], 0);
   const loadAfter = (fromMs: number, ms: number, reads: number): number => {
     const traffic = { reads, writes: 0, readBytes: 0, writtenBytes: 0 };
     for (let nowMs = fromMs; nowMs <= fromMs + ms; nowMs += 1000) {
-      registry.applyReport(statusOf(1, [{ ...regionOf(1, '', ''), traffic }]), nowMs);
+      applyReport(registry, statusOf(1, [{ ...regionOf(1, '', ''), traffic }]), nowMs);
     }
     return registry.routeOf(1)?.load ?? NaN;
   };
@@ -29,11 +29,11 @@ it('considers no replica lost until the leader of its region has reported again'
   const region = { ...regionOf(1, '', ''), members };
   const lostAt = (nowMs: number): readonly number[] | undefined =>
     snapshotOf(registry, new Set(), nowMs).regions[0]?.lost;
-  registry.applyReport(statusOf(1, [region]), 1000);
+  applyReport(registry, statusOf(1, [region]), 1000);
   // The replica was merged away, or the disk is empty. Only the leader knows which.
-  registry.applyReport(statusOf(2, []), 1500);
+  applyReport(registry, statusOf(2, []), 1500);
   expect(lostAt(1600)).toEqual([]);
-  registry.applyReport(statusOf(1, [region]), 2000);
+  applyReport(registry, statusOf(1, [region]), 2000);
   expect(lostAt(2100)).toEqual([2]);
 });
 
@@ -47,9 +47,9 @@ const viewAt = (registry: Registry, nowMs: number): ClusterSnapshot => snapshotO
 it('considers no replica lost because of an old report, even after its silence was reset', () => {
   const registry = new Registry([], 0);
   // Store 2 reports for the last time, and then a split creates the region.
-  registry.applyReport(statusOf(2, []), 1_000);
+  applyReport(registry, statusOf(2, []), 1_000);
   registry.resetSilence(29_000);
-  registry.applyReport(statusOf(1, [{ ...regionOf(1, '', ''), members: THREE }]), 30_000);
+  applyReport(registry, statusOf(1, [{ ...regionOf(1, '', ''), members: THREE }]), 30_000);
   const { regions, stores } = viewAt(registry, 30_000);
   expect(regions[0]?.lost).toEqual([]);
   expect(stores.find(({ storeId }) => storeId === 2)?.isReporting).toBe(false);
@@ -59,16 +59,16 @@ it('does not count a reporting store as silent because its address is a wildcard
   const registry = new Registry([], 0);
   const stores = [{ storeId: 1, address: '0.0.0.0:20170' }];
   const report = { ...statusOf(1, [{ ...regionOf(1, '', ''), members: THREE }]), stores };
-  for (const nowMs of [0, 60_000]) registry.applyReport(report, nowMs);
+  for (const nowMs of [0, 60_000]) applyReport(registry, report, nowMs);
   expect(viewAt(registry, 60_000).stores.map(({ silentMs }) => silentMs)).toEqual([0, 60_000, 60_000]);
 });
 
 it('marks a region as stale when its leader is silent or has stopped reporting it', () => {
   const registry = new Registry([], 0);
-  registry.applyReport(statusOf(1, [regionOf(1, '', '')]), 1_000);
+  applyReport(registry, statusOf(1, [regionOf(1, '', '')]), 1_000);
   const isStaleAt = (nowMs: number): boolean | undefined => viewAt(registry, nowMs).regions[0]?.isStale;
   expect([isStaleAt(2_000), isStaleAt(12_000)]).toEqual([false, true]);
-  registry.applyReport(statusOf(1, []), 2_000);
+  applyReport(registry, statusOf(1, []), 2_000);
   expect(isStaleAt(2_000)).toBe(true);
 });
 
@@ -76,10 +76,10 @@ it('forgets no store while regions that may be on it have not reported', async (
   const registry = new Registry([], 0);
   const orders = new StoreCommands(registry, [], 60_000, () => Promise.resolve());
   const removal = { kind: 'stores', step: 'remove', storeId: 2 } as const;
-  registry.applyReport(statusOf(2, []), 0);
-  registry.applyReport(statusOf(1, [regionOf(1, '', 'm')]), 20_000);
+  applyReport(registry, statusOf(2, []), 0);
+  applyReport(registry, statusOf(1, [regionOf(1, '', 'm')]), 20_000);
   await expect(orders.run(removal, 20_000)).rejects.toThrow('regions that have not reported');
-  registry.applyReport(statusOf(1, [regionOf(1, '', 'm'), regionOf(2, 'm', '')]), 21_000);
+  applyReport(registry, statusOf(1, [regionOf(1, '', 'm'), regionOf(2, 'm', '')]), 21_000);
   await orders.run(removal, 21_000);
   expect([...registry.known.keys()]).toEqual([1]);
 });

@@ -11,7 +11,7 @@ import { Routes } from '../../../src/cluster/pd/routes.js';
 import { DEFAULT_SCHEDULE } from '../../../src/cluster/pd/schedule/snapshot.js';
 import type { RegionStatus } from '../../../src/cluster/rpc/messages/status.js';
 import { createSimEnv } from '../../../src/tools/sim/env/sim-env.js';
-import { regionOf, statusOf } from './reports.js';
+import { applyReport, regionOf, statusOf } from './reports.js';
 
 const COUNT = 1_300;
 const keyOf = (i: number): string => (i % COUNT === 0 ? '' : `k${10_000 + i}`);
@@ -28,14 +28,14 @@ function reportAll(registry: Registry, nowMs: number, stores: readonly number[])
   const regions = Array.from({ length: COUNT }, (_, i) => regionOn(i, [1, 2, i === COUNT - 1 ? 9 : 3]));
   for (const id of stores) {
     const own = regions.map((one) => (id === 1 ? one : { ...one, peerId: id, role: 'follower' as const }));
-    registry.applyReport(statusOf(id, id === 4 ? [] : own), nowMs);
+    applyReport(registry, statusOf(id, id === 4 ? [] : own), nowMs);
   }
 }
 
 describe('the patrol of the schedulers', () => {
   function operatorsAfter(rounds: number, stores: readonly number[], drained: readonly number[] = []) {
     const registry = new Registry([], 0);
-    registry.applyReport(statusOf(9, []), 0);
+    applyReport(registry, statusOf(9, []), 0);
     reportAll(registry, 5_000, stores);
     const controller = new OperatorController({
       env: createSimEnv(1),
@@ -102,7 +102,7 @@ it('persists the routes in small writes, repeats a failed one, and then writes o
   expect(next.routes).toHaveLength(COUNT);
   reportAll(next, 0, [1, 2, 3]);
   expect(await next.persistNext(write)).toBe(false);
-  next.applyReport(statusOf(1, [regionOf(1, '', keyOf(2), 2)]), 0);
+  applyReport(next, statusOf(1, [regionOf(1, '', keyOf(2), 2)]), 0);
   await next.persistNext(write);
   expect(stored.get('region/2')).toEqual({ name: 'region/2', value: undefined });
 });

@@ -7,7 +7,7 @@ import { Registry } from '../../../src/cluster/pd/registry.js';
 import { DEFAULT_SCHEDULE } from '../../../src/cluster/pd/schedule/snapshot.js';
 import type { SnapshotStatus } from '../../../src/cluster/rpc/messages/status.js';
 import { SimulatedWorld } from '../../support/simulated-world.js';
-import { regionOf, snapshotStatus, statusOf } from './reports.js';
+import { applyReport, regionOf, snapshotStatus, statusOf } from './reports.js';
 
 describe('OperatorController', () => {
   it('sends a merge again after the stores have rolled it back, and not after they have committed it', async () => {
@@ -31,7 +31,7 @@ describe('OperatorController', () => {
       progress,
     }));
     for (let nowMs = 1_000; nowMs <= 10_000; nowMs += 1_000) {
-      registry.applyReport(statusOf(1, regions), nowMs);
+      applyReport(registry, statusOf(1, regions), nowMs);
       controller.tick(nowMs);
       await world.settled(env.clock.sleep(1_000));
     }
@@ -68,9 +68,9 @@ describe('a learner whose snapshot is slow', () => {
     const region = { ...regionOf(1, '', ''), progress: [{ storeId: 1, match: 9, isActive: true }] };
     const members = [...region.members, { peerId: 12, storeId: 2, role: 'learner' } as const];
     for (let nowMs = STEP_MS; nowMs <= HOUR_MS; nowMs += STEP_MS) {
-      registry.applyReport(statusOf(2, [{ ...region, peerId: 12, role: 'learner' }]), nowMs);
+      applyReport(registry, statusOf(2, [{ ...region, peerId: 12, role: 'learner' }]), nowMs);
       const own = statusOf(1, [isAdded ? { ...region, members, memberVersion: 2 } : region]);
-      registry.applyReport({ ...own, snapshots: snapshotsAt(nowMs) }, nowMs);
+      applyReport(registry, { ...own, snapshots: snapshotsAt(nowMs) }, nowMs);
       controller.tick(nowMs);
       await new Promise(setImmediate);
       if (isRemoved) return nowMs;

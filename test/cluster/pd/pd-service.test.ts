@@ -6,7 +6,7 @@ import type { NodeStatus } from '../../../src/cluster/rpc/messages/status.js';
 import { PD_REGION, pdStoreId } from '../../../src/cluster/rpc/pd-region.js';
 import { requestFor } from '../rpc/request-for.js';
 import { PdWorld } from './pd-world.js';
-import { regionOf, statusOf } from './reports.js';
+import { applyReport, regionOf, statusOf } from './reports.js';
 
 const LEFT = regionOf(1, '', 'm');
 const RIGHT = regionOf(2, 'm', '');
@@ -38,7 +38,7 @@ describe('PdService', () => {
     const registry = new Registry([], 0);
     const status = { ...statusOf(2, [LEFT]), freeBytes: 5 };
     const other = { ...RIGHT, peerId: 12, role: 'follower' } as const;
-    registry.applyReport({ ...status, regions: [...status.regions, other] }, 7);
+    applyReport(registry, { ...status, regions: [...status.regions, other] }, 7);
     const facts = { host: 'host-2', freeBytes: 5, peerIds: new Set([11, 12]) };
     const known = { address: '10.0.0.2:20170', heardMs: 7, facts };
     expect(registry.known.get(2)).toMatchObject(known);

@@ -1,5 +1,6 @@
 /** Builds store reports for tests. */
 
+import type { Registry } from '../../../src/cluster/pd/registry.js';
 import type { NodeStatus, RegionStatus, SnapshotStatus } from '../../../src/cluster/rpc/messages/status.js';
 import { regionStatus } from '../../library/client/admin/node-statuses.js';
 
@@ -34,4 +35,11 @@ export function snapshotStatus(fields: Partial<SnapshotStatus> = {}): SnapshotSt
     problem: '',
     ...fields,
   };
+}
+
+/** Applies a whole report of a store at once. */
+export function applyReport(registry: Registry, status: NodeStatus, reportedMs: number): void {
+  registry.applyRegions(status, status.regions, reportedMs);
+  const peerIds = status.regions.map(({ peerId }) => peerId);
+  registry.applyStore(status, peerIds, reportedMs);
 }

@@ -5,7 +5,7 @@ import { clusterView, clusterViewJson, trafficView } from '../../../src/cluster/
 import { Registry } from '../../../src/cluster/pd/registry.js';
 import type { RegionStatus } from '../../../src/cluster/rpc/messages/status.js';
 import { SimClock } from '../../../src/tools/sim/env/sim-clock.js';
-import { regionOf, snapshotStatus, statusOf } from './reports.js';
+import { applyReport, regionOf, snapshotStatus, statusOf } from './reports.js';
 
 const NOTHING = { stores: [], operators: [] };
 const WALL_MS = 1_800_000_000_000;
@@ -13,7 +13,7 @@ const WALL_MS = 1_800_000_000_000;
 /** Returns the view of a region `laterMs` after its leader on store 1 reported it. */
 function viewOf(region: RegionStatus, laterMs = 0): readonly unknown[] {
   const registry = new Registry([], 0);
-  registry.applyReport(statusOf(1, [region]), 0);
+  applyReport(registry, statusOf(1, [region]), 0);
   return clusterView('c', registry, NOTHING, laterMs).regions[0] ?? [];
 }
 
@@ -37,7 +37,7 @@ describe('the data of the PD web page', () => {
     ['from the first key to before g; from m to the last key', [regionOf(2, 'g', 'm')]],
   ])('has an alarm for the keys that no region covers: "%s"', async (gaps, regions) => {
     const registry = new Registry([], 0);
-    registry.applyReport(statusOf(1, regions), 0);
+    applyReport(registry, statusOf(1, regions), 0);
     const head = clusterView('c', registry, NOTHING, 0, []);
     const json = await clusterViewJson(new SimClock(), head, registry.routes, 0);
     const { alarms } = JSON.parse(json) as ClusterView;
@@ -82,7 +82,7 @@ describe('the data of the PD web page', () => {
     const history = new TrafficHistory(new SimClock());
     const registry = new Registry([], 0);
     const traffic = { writes: 0, reads: 1, writtenBytes: 1023, readBytes: 0 };
-    registry.applyReport(statusOf(1, [{ ...regionOf(1, '', ''), traffic }]), 0);
+    applyReport(registry, statusOf(1, [{ ...regionOf(1, '', ''), traffic }]), 0);
     await history.sample(registry.routes, 0, WALL_MS);
     const levelsOf = (name: string): readonly number[] => [...Buffer.from(trafficView(history, name).levels, 'base64')];
     expect(levelsOf('writtenBytes')).toEqual([60]);

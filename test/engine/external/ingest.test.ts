@@ -7,7 +7,7 @@ import { ALL_KEYS } from '../../../src/engine/compaction/job-spec.js';
 import { type Db } from '../../../src/engine/db.js';
 import { openDb } from '../../../src/engine/db.js';
 import type { BuiltTable } from '../../../src/engine/external/built-table.js';
-import { INGEST_LANE } from '../../../src/engine/external/ingest.js';
+import { INGEST_LANE } from '../../../src/engine/external/ingest-sources.js';
 import { TableWriter, type TableWriterOptions } from '../../../src/engine/external/table-writer.js';
 import { createFile } from '../../support/files.js';
 import { RUN_MANUALLY } from '../../support/step-policy.js';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
-import { Histogram } from '../../../src/tools/bench/histogram.js';
+import { bucketLower, Histogram } from '../../../src/tools/bench/histogram.js';
 
 const SEEDS = [1, 7, 42, 20_251_120];
 
@@ -84,7 +84,9 @@ describe('Histogram', () => {
     for (const value of values) histogram.record(value);
     let last = 0;
     const seen: number[] = [];
-    histogram.forEachBucket((lower, upper, count) => {
+    histogram.toData().counts.forEach((count, bucket) => {
+      if (count === 0) return;
+      const [lower, upper] = [bucketLower(bucket), bucketLower(bucket + 1)];
       expect(lower).toBeGreaterThanOrEqual(last);
       expect(upper).toBeGreaterThan(lower);
       last = upper;

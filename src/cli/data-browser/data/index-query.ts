@@ -51,7 +51,7 @@ async function firstText(rows: DefinedRows, range: IndexRange): Promise<string |
   const { fields, pages } = await queryIndex(rows, { ...range, reverse: false, limit: 1 });
   for await (const [first] of pages) {
     const row = first && new RowFields('json').decode(first.value);
-    const found = fieldAt(row, fields[range.values.length] ?? '', true)?.value;
+    const found = fieldAt(row, fields[range.values.length] ?? '')?.value;
     return [found].flat().find((value) => typeof value === 'string');
   }
   return undefined;

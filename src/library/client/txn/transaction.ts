@@ -70,8 +70,6 @@ import { TransactionScan } from './transaction-scan.js';
 import { type ReadValues, type SnapshotHost, TransactionSnapshot } from './transaction-snapshot.js';
 import { type ClusterSavepoint, rowName, WriteBuffer } from './write-buffer.js';
 
-export type { ReadValues };
-
 /** The operations that a transaction needs from its client. */
 export interface TransactionHost extends SnapshotHost {
   readonly env: Pick<Env, 'clock' | 'log' | 'simulation'>;
