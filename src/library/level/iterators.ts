@@ -48,79 +48,47 @@ function entriesOf(source: Source, options: IterateOptions): Items<Entry> {
   return rowsOf(source, options, false, ({ key, value }) => [keyOf(key), valueOf(value)]);
 }
 
-export class EntryIterator extends AbstractIterator<Level, unknown, unknown> {
-  readonly #rows: Items<Entry>;
-
-  constructor(level: Level, source: Source, options: IterateOptions) {
-    super(level, options);
-    this.#rows = entriesOf(source, options);
-  }
-
-  _next(): unknown {
-    return this.#rows.next();
-  }
-
-  _nextv(size: number): unknown {
-    return this.#rows.take(size);
-  }
-
-  _seek(target: Data): void {
-    this.#rows.seek(target);
-  }
-
-  _close(): unknown {
-    return this.#rows.close();
-  }
+function keysOf(source: Source, options: IterateOptions): Items<Data> {
+  const keyOf = decodeTo(options.keyEncoding);
+  return rowsOf(source, options, true, ({ key }) => keyOf(key));
 }
 
-export class KeyIterator extends AbstractKeyIterator<Level, unknown> {
-  readonly #rows: Items<Data>;
-
-  constructor(level: Level, source: Source, options: IterateOptions) {
-    super(level, options);
-    const keyOf = decodeTo(options.keyEncoding);
-    this.#rows = rowsOf(source, options, true, ({ key }) => keyOf(key));
-  }
-
-  _next(): unknown {
-    return this.#rows.next();
-  }
-
-  _nextv(size: number): unknown {
-    return this.#rows.take(size);
-  }
-
-  _seek(target: Data): void {
-    this.#rows.seek(target);
-  }
-
-  _close(): unknown {
-    return this.#rows.close();
-  }
+function valuesOf(source: Source, options: IterateOptions): Items<Data> {
+  const valueOf = decodeTo(options.valueEncoding);
+  return rowsOf(source, options, false, ({ value }) => valueOf(value));
 }
 
-export class ValueIterator extends AbstractValueIterator<Level, unknown, unknown> {
-  readonly #rows: Items<Data>;
+/** Extends one of abstract-level's three iterator classes, so that it reads the items that `itemsOf` opens. */
+function overItems(
+  Base: new (level: Level, options: IterateOptions) => object,
+  itemsOf: (source: Source, options: IterateOptions) => Items<unknown>,
+): new (level: Level, source: Source, options: IterateOptions) => object {
+  return class extends Base {
+    readonly #rows: Items<unknown>;
 
-  constructor(level: Level, source: Source, options: IterateOptions) {
-    super(level, options);
-    const valueOf = decodeTo(options.valueEncoding);
-    this.#rows = rowsOf(source, options, false, ({ value }) => valueOf(value));
-  }
+    constructor(level: Level, source: Source, options: IterateOptions) {
+      super(level, options);
+      this.#rows = itemsOf(source, options);
+    }
 
-  _next(): unknown {
-    return this.#rows.next();
-  }
+    _next(): unknown {
+      return this.#rows.next();
+    }
 
-  _nextv(size: number): unknown {
-    return this.#rows.take(size);
-  }
+    _nextv(size: number): unknown {
+      return this.#rows.take(size);
+    }
 
-  _seek(target: Data): void {
-    this.#rows.seek(target);
-  }
+    _seek(target: Data): void {
+      this.#rows.seek(target);
+    }
 
-  _close(): unknown {
-    return this.#rows.close();
-  }
+    _close(): unknown {
+      return this.#rows.close();
+    }
+  };
 }
+
+export class EntryIterator extends overItems(AbstractIterator, entriesOf) {}
+export class KeyIterator extends overItems(AbstractKeyIterator, keysOf) {}
+export class ValueIterator extends overItems(AbstractValueIterator, valuesOf) {}
