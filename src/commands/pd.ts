@@ -5,12 +5,18 @@ import { scopeFlag } from '../cli/flags/cluster-flags.js';
 import { durationFlag, optionalWorkdirFlag } from '../cli/flags/common-flags.js';
 import { inGroup, toggle } from '../cli/flags/flag-builders.js';
 import { integrityFlags, integrityOptionsOf } from '../cli/flags/integrity-flags.js';
-import { accessFlags, logFlags, tickFlag, withPeers } from '../cli/flags/serve-flags.js';
+import {
+  accessFlags,
+  logFlags,
+  nodeOptionsOf,
+  tickFlag,
+  TOPOLOGY_FILE,
+  topologyFileFlag,
+  withPeers,
+} from '../cli/flags/serve-flags.js';
 import { nodeSecretOf } from '../cluster/config/secret-file.js';
 import type { PdConfig } from '../server/pd/pd-config.js';
 import type { ServePdOptions } from '../server/pd/serve-pd.js';
-
-const FILE = 'TOPOLOGY FILE';
 
 export default class Pd extends BaseCommand<typeof Pd> {
   static override summary = 'Run a member of PD, the control plane of a cluster.';
@@ -25,13 +31,8 @@ export default class Pd extends BaseCommand<typeof Pd> {
     '<%= config.bin %> pd --workdir ./pd-1 --id 1 --addr 10.0.0.1:20270 --peer 2=10.0.0.2:20270 --peer 3=10.0.0.3:20270 --init',
   ];
   static override flags = {
-    config: string({
-      description: 'topology file (default none)',
-      env: 'NOKV_CONFIG',
-      helpValue: 'FILE',
-      helpGroup: FILE,
-    }),
-    scope: scopeFlag({ helpGroup: FILE }),
+    config: topologyFileFlag,
+    scope: scopeFlag({ helpGroup: TOPOLOGY_FILE }),
     id: integer({
       description: 'id of this member, from 1',
       env: 'NOKV_PD_ID',
@@ -119,17 +120,8 @@ export default class Pd extends BaseCommand<typeof Pd> {
       isFirstStart: flags.init,
       isJoining: flags.join,
       servesWithoutReports: flags['serve-without-reports'],
-      certFile: flags['tls-cert'],
-      keyFile: flags['tls-key'],
-      caFile: flags['tls-ca'],
+      ...nodeOptionsOf(flags),
       secret: nodeSecretOf(flags),
-      secretFile: flags['secret-file'],
-      auditFile: flags['audit-log'],
-      allowEverybody: flags['let-everybody-in'],
-      isOwnUserOnly: flags['own-user-only'],
-      tickMs: flags['tick-ms'],
-      logLevel: flags['log-level'],
-      raftDebugLog: flags['raft-debug-log'],
       ...integrityOptionsOf(flags),
       schedule: {
         ...place.schedule,

@@ -11,11 +11,18 @@ import { optionalWorkdirFlag, keyspaceEventsFlag, optionsFlag } from '../cli/fla
 import { inGroup, toggle } from '../cli/flags/flag-builders.js';
 import { integrityFlags, integrityOptionsOf } from '../cli/flags/integrity-flags.js';
 import { announceFlag, sentinelNameFlag } from '../cli/flags/sentinel-flags.js';
-import { accessFlags, logFlags, tickFlag, withPeers } from '../cli/flags/serve-flags.js';
+import {
+  accessFlags,
+  logFlags,
+  nodeOptionsOf,
+  tickFlag,
+  TOPOLOGY_FILE,
+  topologyFileFlag,
+  withPeers,
+} from '../cli/flags/serve-flags.js';
 import { nodeSecretOf } from '../cluster/config/secret-file.js';
 import type { ServeOptions } from '../server/store/serve.js';
 
-const FILE = 'TOPOLOGY FILE';
 const MANUAL = 'MANUAL TOPOLOGY';
 const REDIS_TLS_VARIABLE = 'NOKV_SERVE_REDIS_TLS';
 
@@ -31,15 +38,10 @@ export default class Serve extends BaseCommand<typeof Serve> {
     '<%= config.bin %> serve --workdir ./a --store 1 --addr 127.0.0.1:20170 --peer 2=127.0.0.1:20171 --peer 3=127.0.0.1:20172 --init',
   ];
   static override flags = {
-    config: string({
-      description: 'topology file (default none)',
-      env: 'NOKV_CONFIG',
-      helpValue: 'FILE',
-      helpGroup: FILE,
-    }),
+    config: topologyFileFlag,
     scope: scopeFlag({
       description: 'which addresses and directories of the file to use',
-      helpGroup: FILE,
+      helpGroup: TOPOLOGY_FILE,
     }),
     store: integer({
       aliases: ['store-id'],
@@ -162,17 +164,8 @@ export default class Serve extends BaseCommand<typeof Serve> {
       isFirstStart: flags.init,
       isJoining: flags.join,
       optionsFile: flags.options,
-      certFile: flags['tls-cert'],
-      keyFile: flags['tls-key'],
-      caFile: flags['tls-ca'],
+      ...nodeOptionsOf(flags),
       secret: nodeSecretOf(flags),
-      secretFile: flags['secret-file'],
-      auditFile: flags['audit-log'],
-      allowEverybody: flags['let-everybody-in'],
-      isOwnUserOnly: flags['own-user-only'],
-      tickMs: flags['tick-ms'],
-      logLevel: flags['log-level'],
-      raftDebugLog: flags['raft-debug-log'],
       ...integrityOptionsOf(flags),
       regionBytes: flags['region-size'],
       snapshotRate: flags['snapshot-rate'],

@@ -1,11 +1,20 @@
-/** Flags shared by `serve` and `pd`: access control, logging, the Raft tick, and the addresses of the other nodes. */
+/** Flags shared by `serve` and `pd`: the topology file, access control, logging, the Raft tick, and the peers. */
 
 import { integer, option, string } from '@oclif/core/flags';
+import type { InferredFlags } from '@oclif/core/interfaces';
 import { NokvError } from '../../base/errors.js';
 import { LOG_LEVELS } from '../../base/text/log-line.js';
 import { inGroup, toggle } from './flag-builders.js';
 
 const LOGGING = 'LOGGING';
+export const TOPOLOGY_FILE = 'TOPOLOGY FILE';
+
+export const topologyFileFlag = string({
+  description: 'topology file (default none)',
+  env: 'NOKV_CONFIG',
+  helpValue: 'FILE',
+  helpGroup: TOPOLOGY_FILE,
+});
 
 export const accessFlags = inGroup('ACCESS CONTROL', {
   secret: string({
@@ -78,6 +87,22 @@ export const tickFlag = integer({
   default: 100,
   min: 5,
   max: 10_000,
+});
+
+type NodeFlags = InferredFlags<typeof accessFlags & typeof logFlags & { 'tick-ms': typeof tickFlag }>;
+
+/** Returns the options that a store and a PD member take from these flags, except for the secret. */
+export const nodeOptionsOf = (flags: Omit<NodeFlags, 'json'>) => ({
+  certFile: flags['tls-cert'],
+  keyFile: flags['tls-key'],
+  caFile: flags['tls-ca'],
+  secretFile: flags['secret-file'],
+  auditFile: flags['audit-log'],
+  allowEverybody: flags['let-everybody-in'],
+  isOwnUserOnly: flags['own-user-only'],
+  tickMs: flags['tick-ms'],
+  logLevel: flags['log-level'],
+  raftDebugLog: flags['raft-debug-log'],
 });
 
 /**

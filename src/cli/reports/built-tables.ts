@@ -4,7 +4,7 @@ import { relative } from 'node:path';
 import { formatBytes, formatCount } from '../../base/text/units.js';
 import type { BuiltTable } from '../../engine/external/built-table.js';
 import { formatKey, type KeyFormat } from '../format/key-format.js';
-import { type Column, right } from '../format/table.js';
+import { type Column, right, tableLines } from '../format/table.js';
 
 export interface ReportedBuild {
   file: string;
@@ -17,7 +17,7 @@ export interface ReportedBuild {
   range_deletes: number;
 }
 
-export const BUILT_COLUMNS: readonly Column[] = ['FILE', right('SIZE'), right('ENTRIES'), 'FAMILY', 'KEYS'];
+const BUILT_COLUMNS: readonly Column[] = ['FILE', right('SIZE'), right('ENTRIES'), 'FAMILY', 'KEYS'];
 
 export function reportedBuild(table: BuiltTable): ReportedBuild {
   const { file, bytes, columnFamily, first, last, entries, deletes, rangeDeletes } = table;
@@ -33,12 +33,14 @@ export function reportedBuild(table: BuiltTable): ReportedBuild {
   };
 }
 
-export function builtRow(
-  { file, bytes, entries, column_family, first, last }: ReportedBuild,
-  format: KeyFormat,
-  isTerminal: boolean,
-): string[] {
-  const key = (one: Uint8Array): string => formatKey(one, format, isTerminal);
+/** Yields the lines of the table that lists the files, and none if there is no file. */
+export async function* builtLines(tables: readonly ReportedBuild[], format: KeyFormat): AsyncGenerator<string> {
+  const rows = tables.map((table) => builtRow(table, format));
+  if (rows.length > 0) yield* tableLines(BUILT_COLUMNS, rows);
+}
+
+function builtRow({ file, bytes, entries, column_family, first, last }: ReportedBuild, format: KeyFormat): string[] {
+  const key = (one: Uint8Array): string => formatKey(one, format, process.stdout.isTTY);
   const keys = `${key(first)} .. ${key(last)}`;
   return [nearPath(file), formatBytes(bytes), formatCount(entries), column_family, keys];
 }

@@ -6,8 +6,7 @@ import { BaseCommand } from '../../cli/command/base-command.js';
 import { bytesFlag, workdirFlag } from '../../cli/flags/common-flags.js';
 import { toggle } from '../../cli/flags/flag-builders.js';
 import { rangeOfFlags, rangeFlags } from '../../cli/flags/range-flags.js';
-import { tableLines } from '../../cli/format/table.js';
-import { BUILT_COLUMNS, builtRow, reportedBuild, type ReportedBuild } from '../../cli/reports/built-tables.js';
+import { builtLines, reportedBuild, type ReportedBuild } from '../../cli/reports/built-tables.js';
 import { type BuiltTable, open } from '../../index.js';
 import { refuseInvertedRange } from '../../tools/decoded-rows/inverted-range.js';
 
@@ -97,11 +96,7 @@ export default class SstExport extends BaseCommand<typeof SstExport> {
   }
 
   async #print({ tables, entries, bytes }: ExportSummary): Promise<void> {
-    const format = this.flags['key-format'];
-    const rows = tables.map((table) => builtRow(table, format, process.stdout.isTTY));
-    if (rows.length > 0) {
-      for await (const line of tableLines(BUILT_COLUMNS, rows)) this.log(line);
-    }
+    for await (const line of builtLines(tables, this.flags['key-format'])) this.log(line);
     this.note(`${formatCountOf(entries, 'entry', 'entries')}, ${formatBytes(bytes)}`);
   }
 }
