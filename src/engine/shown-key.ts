@@ -1,19 +1,15 @@
 /** Formats keys for error messages. */
 
+import type { RowCondition } from '../base/arguments/types.js';
 import { type ConflictDetails, ConflictError, noteExistingKey } from '../base/errors.js';
 import { SHOWN_KEY_LENGTH_MAX } from '../base/limits.js';
 import { isInternalName, splitCollectionKey } from '../base/rows/collection-key.js';
 import { asciiOrHex, hexOf, printableText } from '../base/text/escaped-text.js';
 import { userKeyOf } from './key.js';
 
-interface Condition {
-  readonly value: Uint8Array | undefined;
-  readonly version?: number | undefined;
-}
-
 export interface ConditionalWrite {
   readonly key: Uint8Array | string;
-  readonly condition?: Condition | undefined;
+  readonly condition?: RowCondition | undefined;
 }
 
 /**
@@ -42,7 +38,7 @@ export function conflictOn(
 }
 
 /** Returns the error for a conditional write. `key` is the first key whose condition failed. */
-export function unmetCondition(key: Uint8Array | string, condition: Condition): ConflictError {
+export function unmetCondition(key: Uint8Array | string, condition: RowCondition): ConflictError {
   const error = conflictOn(key, { reason: 'condition', startTs: 0, conflictTs: 0 });
   if (requiresAbsence(condition)) noteExistingKey(error);
   return error;
@@ -61,7 +57,7 @@ export function explainCondition(error: unknown, writes: readonly ConditionalWri
   if (conditions.length > 0 && conditions.every(requiresAbsence)) noteExistingKey(error);
 }
 
-function requiresAbsence({ value, version }: Condition): boolean {
+function requiresAbsence({ value, version }: RowCondition): boolean {
   return value === undefined && version === undefined;
 }
 

@@ -9,6 +9,7 @@ import { hasCode, IoError } from '../../base/errors.js';
 import { runOffThread } from '../../base/files/sync-steps.js';
 import type { ObjectStore } from '../../base/object-store.js';
 import { formatBytes } from '../../base/text/units.js';
+import { withWallTime } from '../../base/time/wall-time.js';
 import type { Db } from '../../engine/db.js';
 import { freeBytes } from '../../engine/files/free-bytes.js';
 import type { OpenOptions } from '../../engine/options.js';
@@ -122,11 +123,5 @@ async function withRestored<T>(
  * compared.
  */
 function stoppedAt(clock: Clock, atMs: number): Clock {
-  return {
-    nowMs: () => atMs,
-    monotonicMs: () => clock.monotonicMs(),
-    setTimer: (delayMs, callback) => clock.setTimer(delayMs, callback),
-    sleep: (delayMs) => clock.sleep(delayMs),
-    nextTurn: () => clock.nextTurn(),
-  };
+  return withWallTime(clock, () => atMs);
 }

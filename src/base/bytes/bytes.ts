@@ -154,6 +154,11 @@ export function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
+/** Encodes bytes as base64 with padding. */
+export function base64Of(bytes: Uint8Array): string {
+  return asBuffer(bytes).toString('base64');
+}
+
 /** Length of the common prefix of two byte ranges. */
 export function sharedPrefixLength(
   a: Uint8Array,

@@ -29,6 +29,7 @@
  */
 
 import { assert } from '../assert.js';
+import { asBuffer } from '../bytes/bytes.js';
 import { checksum, isChecksumType, newChecksumType } from '../bytes/checksum.js';
 import { getU64, putU64, viewOf } from '../bytes/codec.js';
 import { CHECKSUM_CRC32, crc32 } from '../bytes/crc32.js';
@@ -208,9 +209,7 @@ function asciiOf(bytes: Uint8Array, start: number, length: number): string {
 }
 
 export function hexOf(bytes: Uint8Array, start: number, length: number): string {
-  let text = '';
-  for (let i = start; i < start + length; i++) text += (bytes[i] as number).toString(16).padStart(2, '0');
-  return text;
+  return asBuffer(bytes).toString('hex', start, start + length);
 }
 
 /**

@@ -4,7 +4,7 @@
  * and a list of pairs otherwise.
  */
 
-import { asBuffer } from '../../base/bytes/bytes.js';
+import { base64Of } from '../../base/bytes/bytes.js';
 import { printableText } from '../../base/text/escaped-text.js';
 
 /** Returns a copy of `value` that JSON.stringify prints without loss. `value` must have no cycles. */
@@ -34,9 +34,4 @@ function plainObject(entries: Iterable<[string, unknown]>): Record<string, unkno
     if (text !== undefined) plain[`${name}_utf8`] = text;
   }
   return plain;
-}
-
-/** Encodes bytes as base64 with padding. */
-export function base64Of(bytes: Uint8Array): string {
-  return asBuffer(bytes).toString('base64');
 }

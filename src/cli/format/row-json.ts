@@ -3,9 +3,9 @@
  * have a field `NAME_utf8` if they are printable text. Only a row that expires has `expires_at`.
  */
 
+import { base64Of } from '../../base/bytes/bytes.js';
 import { printableText } from '../../base/text/escaped-text.js';
 import type { ShownRow } from '../../tools/decoded-rows/app-view.js';
-import { base64Of } from './plain.js';
 
 /** Yields one line in pieces, because a large value may exceed the maximum length of a string. */
 export function* jsonRowPieces({ key, value, expiresAt }: ShownRow, isKeyOnly: boolean): Generator<string, void, void> {

@@ -7,7 +7,7 @@
  */
 
 import { TextDecoder, TextEncoder } from 'node:util';
-import { compareArrays } from '../../base/bytes/bytes.js';
+import { base64Of, compareArrays } from '../../base/bytes/bytes.js';
 import { CorruptionError } from '../../base/errors.js';
 import { fail, type Fields, fieldsOf, ShapeError } from '../../base/json-fields.js';
 import { FILE_NUMBER_MAX, LEVEL_COUNT, SEQ_MAX } from '../../base/limits.js';
@@ -151,10 +151,6 @@ export function jsonOfMeta(meta: TableMeta): Record<string, unknown> {
     createdMs: meta.createdMs,
     ...(meta.seqBase === undefined ? {} : { seqBase: meta.seqBase }),
   };
-}
-
-function base64Of(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('base64');
 }
 
 /**

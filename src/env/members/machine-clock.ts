@@ -6,6 +6,7 @@
 
 import { runInNewContext } from 'node:vm';
 import type { Clock } from '../../base/env.js';
+import { withWallTime } from '../../base/time/wall-time.js';
 
 /**
  * Fake timers may have been installed before this module was loaded, but a new context always has the original
@@ -15,11 +16,5 @@ const machineNowMs = runInNewContext('Date.now') as () => number;
 
 /** Returns a clock that equals `clock`, except that its wall time is the machine's. */
 export function withMachineTime(clock: Clock): Clock {
-  return {
-    nowMs: machineNowMs,
-    monotonicMs: () => clock.monotonicMs(),
-    setTimer: (delayMs, callback) => clock.setTimer(delayMs, callback),
-    sleep: (delayMs) => clock.sleep(delayMs),
-    nextTurn: () => clock.nextTurn(),
-  };
+  return withWallTime(clock, machineNowMs);
 }

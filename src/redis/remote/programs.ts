@@ -4,7 +4,7 @@
  * the leader runs it.
  */
 
-import { type ClosureCommand, type DataCommand, isScript, runData } from '../command.js';
+import { type DataCommand, isScript, runData } from '../command.js';
 import type { Blocked } from '../keyspace/blocked.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { LargeRead } from '../large-reads/large-read.js';
@@ -13,7 +13,7 @@ import { ABANDONED, type Divide } from '../remote-run.js';
 import type { CollectionType, ValueType } from '../rows/head.js';
 import { runSingle } from '../run-single.js';
 import { NotServed, Waiter, type WaitingClient } from '../waiters/waiter.js';
-import { runQueued } from './run-queued.js';
+import { runQueued, type Step } from './run-queued.js';
 
 // The kinds are part of the protocol between gateways and stores.
 const COMMAND = 0;
@@ -22,11 +22,6 @@ const TRANSACTION = 1;
 const BLOCKING = 2;
 /** A later attempt of a blocking command, after one of its keys has changed. */
 const RETRY = 3;
-
-export interface Step {
-  readonly entry: { readonly command: ClosureCommand };
-  readonly args: readonly Buffer[];
-}
 
 /** A closure as the gateway describes it. */
 export interface Program<T> {

@@ -5,18 +5,16 @@ import { type ClosureCommand, runData } from '../command.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { kept, RedisError, type Reply } from '../protocol/reply.js';
 
+export interface Step {
+  readonly entry: { readonly command: ClosureCommand };
+  readonly args: readonly Buffer[];
+}
+
 /**
  * Runs the data commands. Returns one reply per command, with null as a placeholder for each session command. `source`
  * is the client's address, for MONITOR.
  */
-export function runQueued(
-  keyspace: Keyspace,
-  queued: readonly {
-    readonly entry: { readonly command: ClosureCommand };
-    readonly args: readonly Buffer[];
-  }[],
-  source: string,
-): Reply[] {
+export function runQueued(keyspace: Keyspace, queued: readonly Step[], source: string): Reply[] {
   return queued.map(({ entry: { command }, args }) => {
     if (command.name === 'select') keyspace.db = selectedDatabase(args) ?? keyspace.db;
     keyspace.listener?.onCommand(command, keyspace.db, source, args);

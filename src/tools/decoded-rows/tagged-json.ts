@@ -9,7 +9,7 @@
  *   {"$object":{"$date":1}}  an ordinary object that would be mistaken for one of these
  */
 
-import { asBuffer } from '../../base/bytes/bytes.js';
+import { base64Of } from '../../base/bytes/bytes.js';
 import { jsonErrorReason } from '../../base/text/secrets.js';
 import { parseIsoTime } from '../../base/text/time-text.js';
 import { decodeMsgpack, encodeMsgpack } from '../../library/encoding/msgpack.js';
@@ -169,8 +169,4 @@ function readBytes(given: unknown): [Uint8Array] | undefined {
   const bytes = Buffer.from(given, 'base64');
   // Node's decoder skips invalid characters, so the bytes are encoded again and compared.
   return bytes.toString('base64') === given ? [bytes] : undefined;
-}
-
-function base64Of(bytes: Uint8Array): string {
-  return asBuffer(bytes).toString('base64');
 }

@@ -19,7 +19,7 @@
 
 import { isUtf8 } from 'node:buffer';
 import { assert } from '../../base/assert.js';
-import { asBuffer } from '../../base/bytes/bytes.js';
+import { asBuffer, base64Of } from '../../base/bytes/bytes.js';
 import { NokvError } from '../../base/errors.js';
 import { KEY_BYTES_MAX, LINE_BYTES_MAX, MIB } from '../../base/limits.js';
 import { jsonErrorReason } from '../../base/text/secrets.js';
@@ -227,7 +227,7 @@ export function encodeRow(row: PrintedRow): string {
 /** Returns the property of a line that holds the key. */
 export function keyField({ key, isKeyJson }: PrintedRow): string {
   if (isKeyJson === true) return `"key":${asBuffer(key).toString()}`;
-  return isUtf8(key) ? `"key":${jsonText(key)}` : `"key_base64":"${base64(key)}"`;
+  return isUtf8(key) ? `"key":${jsonText(key)}` : `"key_base64":"${base64Of(key)}"`;
 }
 
 /** Returns the properties of a line that hold the type, if there is one, and the value. @throws like `encodeRow` */
@@ -238,7 +238,7 @@ export function valueFields({ key, value, type, isValueJson }: PrintedRow): stri
     return `${typeField}"value":${asBuffer(value).toString()}`;
   }
   const isText = value.length > WEIGHED_ABOVE ? isTextOfLarge(key, value) : isUtf8(value);
-  return typeField + (isText ? `"value":${jsonText(value)}` : `"value_base64":"${base64(value)}"`);
+  return typeField + (isText ? `"value":${jsonText(value)}` : `"value_base64":"${base64Of(value)}"`);
 }
 
 /** Returns the line that `scan --json` prints for a decoded row. */
@@ -264,7 +264,7 @@ function checkLineBytes(key: Uint8Array, value: Uint8Array, valueBytes: number):
   if (valueBytes + 6 * key.length + 64 <= LINE_BYTES_MAX) return;
   throw new NokvError('NOKV_INVALID', 'Cannot export row: its line would be too long', {
     hint: 'Leave the key out by --prefix, --from and --to; "nokv get --value-format raw" has its value',
-    details: { key: base64(key), bytes: value.length, line_limit: LINE_BYTES_MAX },
+    details: { key: base64Of(key), bytes: value.length, line_limit: LINE_BYTES_MAX },
   });
 }
 
@@ -323,8 +323,4 @@ export function shown(name = ''): string {
 
 function jsonText(bytes: Uint8Array): string {
   return JSON.stringify(asBuffer(bytes).toString('utf8'));
-}
-
-function base64(bytes: Uint8Array): string {
-  return asBuffer(bytes).toString('base64');
 }

@@ -7,8 +7,9 @@
  * what has expired.
  */
 
-import type { Clock, Env } from '../../base/env.js';
+import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
+import { withWallTime } from '../../base/time/wall-time.js';
 import { ALL_KEYS, type Backend } from '../../redis/backend.js';
 import { AbortedError } from '../../redis/protocol/reply.js';
 import { RdbError } from '../../redis/rdb/format.js';
@@ -54,7 +55,7 @@ export async function replayAof<T>(
   use: (replayed: Replayed) => Promise<T>,
 ): Promise<T> {
   // An import into a cluster takes no key, so the variable of one must not prevent the scratch database.
-  const scratchEnv = { ...env, clock: stopped(env.clock), keyVariables: undefined };
+  const scratchEnv = { ...env, clock: withWallTime(env.clock, () => STOPPED_MS), keyVariables: undefined };
   const store = await openDatabaseStore(scratchEnv, options.scratch, {});
   try {
     const { backend } = store;
@@ -75,16 +76,6 @@ export async function replayAof<T>(
   } finally {
     await store.close();
   }
-}
-
-function stopped(clock: Clock): Clock {
-  return {
-    nowMs: () => STOPPED_MS,
-    monotonicMs: () => clock.monotonicMs(),
-    setTimer: (delayMs, callback) => clock.setTimer(delayMs, callback),
-    sleep: (delayMs) => clock.sleep(delayMs),
-    nextTurn: () => clock.nextTurn(),
-  };
 }
 
 async function loadSnapshot(backend: Backend, file: AofSource, options: ReplayOptions): Promise<Survey | undefined> {

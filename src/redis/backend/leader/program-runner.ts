@@ -30,8 +30,9 @@ import {
   TRACKS_ALL,
   TRACKS_NOTHING,
 } from '../../remote/formats.js';
-import { Discarded, runProgram, type Step } from '../../remote/programs.js';
+import { Discarded, runProgram } from '../../remote/programs.js';
 import { RecordedEffects } from '../../remote/recorded-effects.js';
+import type { Step } from '../../remote/run-queued.js';
 import { DATABASES } from '../../rows/row-keys.js';
 import type { Script } from '../../script.js';
 import type { ScriptTools } from '../../scripting/script-engine.js';
