@@ -73,20 +73,16 @@ function blockOn<T>(sync: Syncable, steps: SyncSteps<T>): () => IteratorResult<S
 
 /** Steps that run off the thread, and that a caller which cannot wait may finish by blocking. */
 export class SyncRun<T = void> {
+  readonly #result = Promise.withResolvers<T>();
   /** Settles with the result of the steps, however they are finished. */
-  readonly done: Promise<T>;
+  readonly done = this.#result.promise;
   readonly #steps: SyncSteps<T>;
   /** The sync at which the steps are suspended. */
   #pending: Syncable | undefined = undefined;
   #failure: { readonly error: unknown } | undefined = undefined;
-  #resolve!: (result: T) => void;
-  #reject!: (error: unknown) => void;
 
   constructor(steps: SyncSteps<T>) {
     this.#steps = steps;
-    this.done = new Promise((resolve, reject) => {
-      [this.#resolve, this.#reject] = [resolve, reject];
-    });
     this.#advance(() => steps.next());
     void this.#runOffThread();
   }
@@ -121,11 +117,11 @@ export class SyncRun<T = void> {
     this.#pending = undefined;
     try {
       const step = resume();
-      if (step.done === true) this.#resolve(step.value);
+      if (step.done === true) this.#result.resolve(step.value);
       else this.#pending = step.value;
     } catch (error) {
       this.#failure = { error };
-      this.#reject(error);
+      this.#result.reject(error);
     }
   }
 }

@@ -114,7 +114,7 @@ export function redact(text: string, secrets: readonly FoundSecret[]): string {
   const patterns = secrets
     .toSorted((a, b) => b.value.length - a.value.length)
     .map(({ name, value }) => {
-      const literal = value.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&');
+      const literal = RegExp.escape(value);
       if (value.length >= BARE_LENGTH_MIN) return `(?<![a-zA-Z0-9])${literal}(?![a-zA-Z0-9])`;
       return name === '' ? `(?<=[:/])${literal}(?=@)` : `(?<=${name}[= ])${literal}`;
     });

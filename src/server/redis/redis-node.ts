@@ -216,18 +216,15 @@ export class RedisNode {
   #gateway: Gateway | undefined = undefined;
   #metrics: MetricsServer | undefined = undefined;
   #stopping: Promise<void> | undefined = undefined;
-  #onShutdown: () => void = () => undefined;
+  readonly #shutdown = Promise.withResolvers<void>();
   /** Resolves when a client has sent SHUTDOWN. */
-  readonly shutdownRequested: Promise<void>;
+  readonly shutdownRequested = this.#shutdown.promise;
 
   /** Use `startRedisNode`. */
   constructor(options: RedisNodeOptions, env: Env, store: RedisStore) {
     this.#options = options;
     this.#env = env;
     this.#store = store;
-    this.shutdownRequested = new Promise((resolve) => {
-      this.#onShutdown = resolve;
-    });
   }
 
   async start(net: Net, tls: TlsMaterial | undefined, auditLog?: Log): Promise<void> {
@@ -340,7 +337,7 @@ export class RedisNode {
         },
       }),
       facts: this.#facts(),
-      onShutdown: () => this.#onShutdown(),
+      onShutdown: () => this.#shutdown.resolve(),
     });
   }
 

@@ -200,11 +200,7 @@ export function latencyMetrics(latency: Histogram): Latencies {
  * rounds (the mean of the middle two for an even count).
  */
 export function medianRows(rows: readonly BenchRow[]): BenchRow[] {
-  const groups = new Map<string, BenchRow[]>();
-  for (const row of rows) {
-    const key = JSON.stringify([row.engine, row.workload]);
-    groups.getOrInsert(key, []).push(row);
-  }
+  const groups = Map.groupBy(rows, (row) => JSON.stringify([row.engine, row.workload]));
   return [...groups.values()].map(medianRow);
 }
 

@@ -22,7 +22,7 @@ const UNTRACKED_OBJECTS = 256;
 export function textSearch(text: string): (value: unknown) => boolean {
   // Every special character is escaped, so the pattern is a literal. It folds case as Unicode does, without copying
   // each string.
-  const literal = new RegExp(text.replaceAll(/[\\^$.*+?()[\]{}|/]/g, '\\$&'), 'iu');
+  const literal = new RegExp(RegExp.escape(text), 'iu');
   const overlapBytes = text.length * CHARACTER_BYTES_MAX;
   // Formatting numbers and dates is slow, and most text cannot occur in them.
   const canBeInNumber = /^[-+.\de]*$/i.test(text) || literal.test('NaN -Infinity');

@@ -60,13 +60,9 @@ export class Downloads {
   }
 
   async #file(page: Exchange): Promise<Exchange> {
-    let ticket = '';
-    let giveUp = (): void => undefined;
-    const arrival = new Promise<Exchange>((resolve, reject) => {
-      ticket = this.#tickets.issue(resolve);
-      giveUp = () => reject(notSaved('the browser has not fetched it'));
-    });
-    const timer = this.#clock.setTimer(TICKET_MS, giveUp);
+    const { promise: arrival, resolve, reject } = Promise.withResolvers<Exchange>();
+    const ticket = this.#tickets.issue(resolve);
+    const timer = this.#clock.setTimer(TICKET_MS, () => reject(notSaved('the browser has not fetched it')));
     try {
       await page.line({ ticket });
       return await unlessAborted(arrival, page.signal);

@@ -113,12 +113,9 @@ async function confirmed(found: PageTotals, span: RowRange, settle: () => Promis
  * group.
  */
 function majorityOf(found: PageTotals): [Replica, readonly Replica[]] {
-  const groups = new Map<string, Replica[]>();
-  for (const [replica, totals] of found) {
-    const text = digestText(totals);
-    groups.set(text, [...(groups.get(text) ?? []), replica]);
-  }
-  const [most = []] = [...groups.values()].sort((a, b) => b.length - a.length);
+  const groups = Map.groupBy(found, ([, totals]) => digestText(totals));
+  const [largest = []] = [...groups.values()].sort((a, b) => b.length - a.length);
+  const most = largest.map(([replica]) => replica);
   return [most[0] as Replica, [...found.keys()].filter((replica) => !most.includes(replica))];
 }
 
