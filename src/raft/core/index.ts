@@ -33,20 +33,11 @@
 export { RaftNode, type Peer } from './raft-node.js';
 export type { RaftConfig } from './config.js';
 export { Ready } from './ready.js';
-export { BasicStatus, Status } from './status.js';
+export { Status } from './status.js';
 export type { InitialState, RaftStorage } from './storage.js';
 export { SILENT_LOGGER, type RaftLogger } from './logger.js';
-export { READ_ONLY_LEASE_BASED, READ_ONLY_SAFE, type ReadOnlyOption } from './read-index.js';
-export {
-  INDEX_MAX,
-  isLocalTarget,
-  LOCAL_APPEND_THREAD,
-  LOCAL_APPLY_THREAD,
-  NODE_ID_MAX,
-  NO_LIMIT,
-  NONE,
-  TERM_MAX,
-} from './ids.js';
+export { READ_ONLY_LEASE_BASED, READ_ONLY_SAFE } from './read-index.js';
+export { INDEX_MAX, isLocalTarget, LOCAL_APPEND_THREAD, LOCAL_APPLY_THREAD, NO_LIMIT, TERM_MAX } from './ids.js';
 export {
   ENTRY_CONF_CHANGE,
   ENTRY_CONF_CHANGE_V2,
@@ -63,7 +54,6 @@ export {
   isEmptyHardState,
   ReadState,
   Snapshot,
-  SoftState,
   STATE_CANDIDATE,
   STATE_FOLLOWER,
   STATE_LEADER,
@@ -72,7 +62,6 @@ export {
   type StateType,
 } from './state.js';
 export {
-  asV2,
   CONF_ADD_LEARNER,
   CONF_ADD_NODE,
   CONF_REMOVE_NODE,
@@ -83,14 +72,10 @@ export {
   TRANSITION_JOINT_EXPLICIT,
   TRANSITION_JOINT_IMPLICIT,
   type AnyConfChange,
-  type ConfChange,
   type ConfChangeSingle,
-  type ConfChangeV2,
 } from './conf-change.js';
 export { decodeEntryChange, encodeConfChange } from './conf-change-codec.js';
 export {
-  isLocalMessage,
-  isResponseMessage,
   Message,
   MESSAGE_TYPE_NAMES,
   messageTypeName,
@@ -101,16 +86,13 @@ export {
   MSG_PRE_VOTE,
   MSG_PRE_VOTE_RESP,
   MSG_PROP,
-  MSG_READ_INDEX,
   MSG_READ_INDEX_RESP,
   MSG_SNAP,
   MSG_STORAGE_APPEND,
   MSG_STORAGE_APPEND_RESP,
   MSG_STORAGE_APPLY,
-  MSG_STORAGE_APPLY_RESP,
   MSG_TIMEOUT_NOW,
-  MSG_TRANSFER_LEADER,
   MSG_VOTE,
   MSG_VOTE_RESP,
 } from './messages.js';
-export { Progress, ProgressMap, progressStateName, type ProgressState } from './progress.js';
+export { Progress } from './progress.js';

@@ -1,9 +1,8 @@
 /** The status of a replica as plain data, for diagnostics, tests and schedulers. All values are copies. */
 
-import { hex } from './ids.js';
-import { progressStateName, ProgressMap, type Progress } from './progress.js';
+import { ProgressMap, type Progress } from './progress.js';
 import type { Raft } from './raft.js';
-import { HardState, SoftState, STATE_LEADER, stateName } from './state.js';
+import { HardState, SoftState, STATE_LEADER } from './state.js';
 import type { TrackerConfig } from './tracker.js';
 
 export class BasicStatus {
@@ -33,28 +32,6 @@ export class Status extends BasicStatus {
     this.config = r.tracker.config.clone();
     if (r.state !== STATE_LEADER) return;
     for (const progress of r.tracker.progress.all) this.progress.set(copyOf(progress));
-  }
-
-  toJSON(): Record<string, unknown> {
-    const progress: Record<string, unknown> = {};
-    for (const one of this.progress.all) {
-      progress[hex(one.id)] = {
-        match: one.match,
-        next: one.next,
-        state: progressStateName(one.state),
-      };
-    }
-    return {
-      id: hex(this.id),
-      term: this.hardState.term,
-      vote: hex(this.hardState.vote),
-      commit: this.hardState.commit,
-      lead: hex(this.softState.lead),
-      raftState: stateName(this.softState.raftState),
-      applied: this.applied,
-      progress,
-      leadtransferee: hex(this.leadTransferee),
-    };
   }
 }
 

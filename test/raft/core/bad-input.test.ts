@@ -33,7 +33,7 @@ import {
 } from '../../../src/raft/core/index.js';
 import { seeds } from '../../support/depth.js';
 import { expectError, thrownBy } from '../../support/outcomes.js';
-import { describeEntries } from '../harness/describe.js';
+import { describeEntries, statusJson } from '../harness/describe.js';
 import { MemoryStorage } from '../harness/memory-storage.js';
 import { Cluster, newNode, RANDOM, type Member } from './cluster.js';
 
@@ -103,10 +103,10 @@ describe('step refuses', () => {
 
   it.each(cases)('%s', (_name, m, reason) => {
     const member = leader();
-    const before = [logOf(member), JSON.stringify(member.raft.status())];
+    const before = [logOf(member), statusJson(member.raft.status())];
     if (m.type === MSG_APP_RESP && m.from === 2) m.term = member.raft.status().hardState.term;
     expect(reasonOf(() => member.raft.step(m))).toBe(reason);
-    expect([logOf(member), JSON.stringify(member.raft.status())]).toEqual(before);
+    expect([logOf(member), statusJson(member.raft.status())]).toEqual(before);
     expect(member.raft.failure).toBeUndefined();
   });
 

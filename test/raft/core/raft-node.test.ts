@@ -24,6 +24,7 @@ import {
   ENTRY_NORMAL,
 } from '../../../src/raft/core/index.js';
 import { utf8 } from '../../support/utf8.js';
+import { describeProgress, statusJson } from '../harness/describe.js';
 import { MemoryStorage } from '../harness/memory-storage.js';
 import { Cluster, newNode, RANDOM } from './cluster.js';
 
@@ -336,15 +337,15 @@ describe('ready and advance', () => {
 });
 
 describe('Status', () => {
-  it('is a copy that can be serialized as JSON', () => {
+  it('is a copy of the state and of the progress', () => {
     const cluster = new Cluster(2);
     cluster.elect(1);
     const status = cluster.node(1).status();
-    const text = String(status.progress);
+    const text = describeProgress(status.progress);
     cluster.node(1).propose(utf8('later'));
     cluster.settle();
-    expect(String(status.progress)).toBe(text);
-    expect(JSON.parse(JSON.stringify(status))).toMatchObject({
+    expect(describeProgress(status.progress)).toBe(text);
+    expect(statusJson(status)).toMatchObject({
       id: '1',
       lead: '1',
       raftState: 'StateLeader',

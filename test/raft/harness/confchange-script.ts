@@ -8,6 +8,7 @@
 import { ConfChanger, type ChangeResult } from '../../../src/raft/core/conf-changer.js';
 import { ProgressTracker } from '../../../src/raft/core/tracker.js';
 import type { ScriptCase } from '../../support/datadriven-file.js';
+import { describeProgress } from './describe.js';
 import { mustScan, parseBool, ReportedError, valueOf } from './go-parse.js';
 import { parseConfChanges } from './interaction-script.js';
 
@@ -23,7 +24,7 @@ export function confchangeRunner(): (run: ScriptCase) => string {
       if (typeof result === 'string') return `${result}\n`;
       tracker.config = result.config;
       tracker.progress = result.progress;
-      return `${String(tracker.config)}\n${String(tracker.progress)}`;
+      return `${String(tracker.config)}\n${describeProgress(tracker.progress)}`;
     } catch (error) {
       if (error instanceof ReportedError) return error.message;
       throw error;

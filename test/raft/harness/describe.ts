@@ -13,6 +13,7 @@ import { ENTRY_NORMAL, type Entries, type Entry } from '../../../src/raft/core/e
 import { quoteBytes } from '../../../src/raft/core/go-text.js';
 import { hex, LOCAL_APPEND_THREAD, LOCAL_APPLY_THREAD, NONE } from '../../../src/raft/core/ids.js';
 import { messageTypeName, type Message } from '../../../src/raft/core/messages.js';
+import { type ProgressMap, progressStateName } from '../../../src/raft/core/progress.js';
 import type { Ready } from '../../../src/raft/core/ready.js';
 import {
   isEmptyHardState,
@@ -23,6 +24,7 @@ import {
   type Snapshot,
   type SoftState,
 } from '../../../src/raft/core/state.js';
+import type { Status } from '../../../src/raft/core/status.js';
 
 const ENTRY_TYPE_NAMES = ['EntryNormal', 'EntryConfChange', 'EntryConfChangeV2'] as const;
 
@@ -158,4 +160,32 @@ function letterOf(type: number): string {
 /** Numbers as the verb %v prints a slice of them. */
 function listText(values: Iterable<number>): string {
   return `[${Array.from(values).join(' ')}]`;
+}
+
+/** A status as JSON, with the fields that etcd prints. */
+export function statusJson(status: Status): Record<string, unknown> {
+  const progress: Record<string, unknown> = {};
+  for (const one of status.progress.all) {
+    progress[hex(one.id)] = {
+      match: one.match,
+      next: one.next,
+      state: progressStateName(one.state),
+    };
+  }
+  return {
+    id: hex(status.id),
+    term: status.hardState.term,
+    vote: hex(status.hardState.vote),
+    commit: status.hardState.commit,
+    lead: hex(status.softState.lead),
+    raftState: stateName(status.softState.raftState),
+    applied: status.applied,
+    progress,
+    leadtransferee: hex(status.leadTransferee),
+  };
+}
+
+/** One line per node. */
+export function describeProgress({ all }: ProgressMap): string {
+  return all.map((progress) => `${progress.id}: ${String(progress)}\n`).join('');
 }

@@ -23,7 +23,7 @@ import {
   type Entry,
   type RaftConfig,
 } from '../../../src/raft/core/index.js';
-import { describeEntries, describeMessage, describeReady } from './describe.js';
+import { describeEntries, describeMessage, describeProgress, describeReady } from './describe.js';
 import { EnvLog } from './env-log.js';
 import { ReportedError, ScriptError } from './go-parse.js';
 import { MemoryStorage } from './memory-storage.js';
@@ -141,7 +141,7 @@ export class InteractionEnv {
   }
 
   status(id: number): void {
-    this.log.write(String(this.node(id).raft.status().progress));
+    this.log.write(describeProgress(this.node(id).raft.status().progress));
   }
 
   /** Queues a snapshot message; delivering it is another step. */
