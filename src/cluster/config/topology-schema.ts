@@ -4,6 +4,7 @@
  */
 
 import * as v from 'valibot';
+import { isJsonObject } from '../../base/files/json-file.js';
 import { REGION_BYTES_MIN } from '../../base/limits.js';
 import { parseBytes } from '../../base/text/byte-size.js';
 import { closestName } from '../../base/text/closest-name.js';
@@ -75,7 +76,8 @@ function object(required: v.ObjectEntries, optional: v.ObjectEntries): v.Generic
   const entries = { ...required, ...v.partial(v.object(optional)).entries };
   const names = Object.keys(entries);
   return v.pipe(
-    v.custom<Record<string, unknown>>(isObject, 'it must be an object'),
+    // Valibot's object schemas also accept a list.
+    v.custom<Record<string, unknown>>(isJsonObject, 'it must be an object'),
     v.transform((fields) => translateGoValues(fields, names)),
     v.strictObject(v.entriesFromList(names, v.optional(v.unknown())), ({ input }) => {
       const near = closestName(input as string, names);
@@ -83,11 +85,6 @@ function object(required: v.ObjectEntries, optional: v.ObjectEntries): v.Generic
     }),
     v.object(entries, ({ expected }) => `${expected} is missing`),
   );
-}
-
-/** Valibot's object schemas also accept a list. */
-function isObject(value: unknown): boolean {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
 function isRegionSize(size: string): boolean {

@@ -3,9 +3,10 @@ import { string } from '@oclif/core/flags';
 import { formatBytes, formatCountOf } from '../../base/text/units.js';
 import { runSliced } from '../../base/time/sliced-work.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
-import { bytesFlag, workdirFlag } from '../../cli/flags/common-flags.js';
+import { workdirFlag } from '../../cli/flags/common-flags.js';
 import { toggle } from '../../cli/flags/flag-builders.js';
 import { rangeOfFlags, rangeFlags } from '../../cli/flags/range-flags.js';
+import { outFlag, tableSizeFlag } from '../../cli/flags/sst-flags.js';
 import { builtLines, reportedBuild, type ReportedBuild } from '../../cli/reports/built-tables.js';
 import { type BuiltTable, open } from '../../index.js';
 import { refuseInvertedRange } from '../../tools/decoded-rows/inverted-range.js';
@@ -31,13 +32,7 @@ export default class SstExport extends BaseCommand<typeof SstExport> {
   ];
   static override flags = {
     workdir: workdirFlag,
-    out: string({
-      char: 'o',
-      description: 'directory for the SST files; created if missing',
-      env: 'NOKV_SST_OUT',
-      helpValue: 'DIR',
-      required: true,
-    }),
+    out: outFlag,
     name: string({
       description: 'file name prefix, as in NAME-000001.sst (default: the column family)',
       env: 'NOKV_NAME',
@@ -46,11 +41,7 @@ export default class SstExport extends BaseCommand<typeof SstExport> {
       description: 'include all stored versions, deletes and range deletes, not only live rows',
       env: 'NOKV_ALL_VERSIONS',
     }),
-    'table-size': bytesFlag({
-      description: 'target size of each file',
-      env: 'NOKV_TABLE_SIZE',
-      default: 64 * 1024 * 1024,
-    }),
+    'table-size': tableSizeFlag,
     ...ranges,
   };
 

@@ -13,17 +13,10 @@ import type { Bounds, RowFormat } from '../encoding/row-format.js';
 import type { LiveHost } from '../queries/feeds.js';
 import type { ListedView } from '../queries/key-lists.js';
 import type { PagePlan } from '../queries/page-plan.js';
-import type { RowSource, SKIPPED } from '../queries/row-source.js';
+import type { ByteRow, RowSource, SKIPPED } from '../queries/row-source.js';
 import type { OpenCollections, PendingWrites } from './open-collections.js';
 
 export type ByteRange = Bounds<Uint8Array>;
-
-export interface ByteRow {
-  readonly key: Uint8Array;
-  readonly value: Uint8Array;
-  /** The rows of an embedded scan lack this property. */
-  readonly expiresAt?: number;
-}
 
 export interface RowScan<R = ByteRow> extends AsyncIterable<R> {
   next(): Awaitable<R | undefined>;

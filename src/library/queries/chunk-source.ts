@@ -6,16 +6,10 @@
 
 import { MIB } from '../../base/limits.js';
 import type { PagePlan } from './page-plan.js';
-import { CHUNK_ROWS_MAX, type ListedRow, PENDING, type RowSource, type SKIPPED } from './row-source.js';
-
-export interface StoredRow {
-  readonly key: Uint8Array;
-  readonly value: Uint8Array;
-  readonly expiresAt?: number;
-}
+import { type ByteRow, CHUNK_ROWS_MAX, type ListedRow, PENDING, type RowSource, type SKIPPED } from './row-source.js';
 
 export interface ChunkedScan {
-  take(count: number): StoredRow[] | Promise<StoredRow[]>;
+  take(count: number): ByteRow[] | Promise<ByteRow[]>;
   /** See `ClusterScan.setPageRows`. */
   setPageRows?(count: number): void;
   close(): void;
@@ -24,7 +18,7 @@ export interface ChunkedScan {
 type RowAt<R> = (at: number) => R | typeof SKIPPED;
 /** Returns a function that decodes the rows of a chunk. It passes any values that it fetches for them to `weigh`. */
 type Prepare<R> = (
-  chunk: readonly StoredRow[],
+  chunk: readonly ByteRow[],
   weigh: (value: Uint8Array | undefined) => void,
 ) => RowAt<R> | Promise<RowAt<R>>;
 
@@ -38,11 +32,11 @@ export class ChunkSource<R extends ListedRow> implements RowSource<R> {
   #chunkRows: number;
   /** The number of rows that the caller may still examine. */
   #left: number;
-  #chunk: StoredRow[] = [];
+  #chunk: ByteRow[] = [];
   #at = 0;
   #rowAt: RowAt<R> | undefined;
   /** The row behind the chunk, which shows that the range continues. */
-  #ahead: StoredRow[] = [];
+  #ahead: ByteRow[] = [];
   #isLastChunk = false;
 
   /** `prepare` must leave the stored keys of the rows unchanged. */

@@ -5,6 +5,13 @@
 
 import type { PagePlan } from './page-plan.js';
 
+export interface ByteRow {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+  /** The rows of an embedded scan lack this property. */
+  readonly expiresAt?: number;
+}
+
 export interface ListedRow {
   readonly key: unknown;
   readonly value: unknown;

@@ -13,7 +13,7 @@
  * under one prefix waits only for its first split. Locality affects only speed, never correctness.
  */
 
-import { compareArrays } from '../../../base/bytes/bytes.js';
+import { compareArrays, sharedPrefixLength } from '../../../base/bytes/bytes.js';
 import type { UserRange } from '../../../base/key-range.js';
 
 /** A region may reach this multiple of its limit to keep a key group together. */
@@ -95,7 +95,5 @@ function shortest(candidates: readonly Candidate[]): Uint8Array | undefined {
 }
 
 function sharedBytes(a: Uint8Array, b: Uint8Array): number {
-  let length = 0;
-  while (length < a.length && a[length] === b[length]) length++;
-  return length;
+  return sharedPrefixLength(a, 0, a.length, b, 0, b.length);
 }

@@ -11,7 +11,8 @@ import type { Awaitable } from '../../../base/awaitable.js';
 import { ChangedError, ConflictError } from '../../../base/errors.js';
 import { Fifo } from '../../../base/fifo.js';
 import { SerialQueue } from '../../../base/serial-queue.js';
-import type { ByteRow, EntryScan, IndexRow } from '../host.js';
+import type { ByteRow } from '../../queries/row-source.js';
+import type { EntryScan, IndexRow } from '../host.js';
 
 export interface ClusterSource extends EntryScan {
   /** Reads rows from the state of the entries. Without keys, it only checks that this state is still open. */

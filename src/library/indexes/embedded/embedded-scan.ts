@@ -9,7 +9,8 @@ import type { Core } from '../../../engine/core/core.js';
 import type { Row as EngineRow } from '../../../engine/read/row.js';
 import { AsyncRowIterator, RowIterator } from '../../../engine/read/scan-iterators.js';
 import type { Scan } from '../../../engine/read/scan.js';
-import type { ByteRow, EntryScan, IndexRow, PinnedReads } from '../host.js';
+import type { ByteRow } from '../../queries/row-source.js';
+import type { EntryScan, IndexRow, PinnedReads } from '../host.js';
 
 /** Stands for an entry without a row. */
 const SKIPPED = Symbol('skipped');

@@ -3,7 +3,8 @@
 import { checkCallbacks } from '../../../base/arguments/early-checks.js';
 import { checkNames } from '../../../base/arguments/option-names.js';
 import { MIB } from '../../../base/limits.js';
-import type { ByteRange, ByteReads, ByteRow, IndexHost } from '../host.js';
+import type { ByteRow } from '../../queries/row-source.js';
+import type { ByteRange, ByteReads, IndexHost } from '../host.js';
 import type { StepOptions } from '../types.js';
 
 export const STEP_ROWS = 200;

@@ -5,8 +5,9 @@
 
 import type { RowEntry } from '../../../base/arguments/types.js';
 import { andThen } from '../../../base/awaitable.js';
+import type { ByteRow } from '../../queries/row-source.js';
 import { joined } from '../collection-keys.js';
-import type { ByteRange, ByteReads, ByteRow, ByteStore, IndexReads, JoinedEntry, PinnedReads } from '../host.js';
+import type { ByteRange, ByteReads, ByteStore, IndexReads, JoinedEntry, PinnedReads } from '../host.js';
 
 /** The store validates the snapshot at each read. */
 export function readsAt(store: ByteStore, snapshot: unknown): ByteReads & PinnedReads {
