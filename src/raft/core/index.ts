@@ -37,62 +37,39 @@ export { Status } from './status.js';
 export type { InitialState, RaftStorage } from './storage.js';
 export { SILENT_LOGGER, type RaftLogger } from './logger.js';
 export { READ_ONLY_LEASE_BASED, READ_ONLY_SAFE } from './read-index.js';
-export { INDEX_MAX, isLocalTarget, LOCAL_APPEND_THREAD, LOCAL_APPLY_THREAD, NO_LIMIT, TERM_MAX } from './ids.js';
-export {
-  ENTRY_CONF_CHANGE,
-  ENTRY_CONF_CHANGE_V2,
-  ENTRY_NORMAL,
-  entrySize,
-  Entry,
-  NO_DATA,
-  type Entries,
-  type EntryType,
-} from './entry.js';
+export { isLocalTarget, LOCAL_APPEND_THREAD, LOCAL_APPLY_THREAD } from './ids.js';
+export { ENTRY_NORMAL, Entry, NO_DATA, type Entries, type EntryType } from './entry.js';
 export {
   ConfState,
   HardState,
-  isEmptyHardState,
   ReadState,
   Snapshot,
   STATE_CANDIDATE,
   STATE_FOLLOWER,
   STATE_LEADER,
   STATE_PRE_CANDIDATE,
-  stateName,
   type StateType,
 } from './state.js';
 export {
   CONF_ADD_LEARNER,
   CONF_ADD_NODE,
   CONF_REMOVE_NODE,
-  CONF_UPDATE_NODE,
   confChange,
   confChangeV2,
-  TRANSITION_AUTO,
-  TRANSITION_JOINT_EXPLICIT,
-  TRANSITION_JOINT_IMPLICIT,
   type AnyConfChange,
   type ConfChangeSingle,
 } from './conf-change.js';
-export { decodeEntryChange, encodeConfChange } from './conf-change-codec.js';
+export { decodeEntryChange } from './conf-change-codec.js';
 export {
   Message,
   MESSAGE_TYPE_NAMES,
-  messageTypeName,
   MSG_APP,
   MSG_APP_RESP,
   MSG_HEARTBEAT,
   MSG_HEARTBEAT_RESP,
-  MSG_PRE_VOTE,
   MSG_PRE_VOTE_RESP,
-  MSG_PROP,
-  MSG_READ_INDEX_RESP,
   MSG_SNAP,
-  MSG_STORAGE_APPEND,
-  MSG_STORAGE_APPEND_RESP,
-  MSG_STORAGE_APPLY,
   MSG_TIMEOUT_NOW,
-  MSG_VOTE,
   MSG_VOTE_RESP,
 } from './messages.js';
 export { Progress } from './progress.js';

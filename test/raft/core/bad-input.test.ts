@@ -6,31 +6,27 @@
 import { describe, expect, it } from 'vitest';
 import { NokvError, RaftError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
+import { ENTRY_CONF_CHANGE_V2 } from '../../../src/raft/core/entry.js';
+import { INDEX_MAX, NO_LIMIT, TERM_MAX } from '../../../src/raft/core/ids.js';
 import {
   ConfState,
-  ENTRY_CONF_CHANGE_V2,
   ENTRY_NORMAL,
   Entry,
   HardState,
-  INDEX_MAX,
   LOCAL_APPEND_THREAD,
   Message,
   MESSAGE_TYPE_NAMES,
   MSG_APP,
   MSG_APP_RESP,
   MSG_HEARTBEAT,
-  MSG_PROP,
   MSG_SNAP,
-  MSG_STORAGE_APPEND_RESP,
-  MSG_VOTE,
   NO_DATA,
-  NO_LIMIT,
   RaftNode,
   Snapshot,
-  TERM_MAX,
   type RaftConfig,
   type RaftStorage,
 } from '../../../src/raft/core/index.js';
+import { MSG_PROP, MSG_STORAGE_APPEND_RESP, MSG_VOTE } from '../../../src/raft/core/messages.js';
 import { seeds } from '../../support/depth.js';
 import { expectError, thrownBy } from '../../support/outcomes.js';
 import { describeEntries, statusJson } from '../harness/describe.js';

@@ -4,6 +4,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { ProposalDroppedError, RaftError } from '../../../src/base/errors.js';
+import { ENTRY_CONF_CHANGE_V2 } from '../../../src/raft/core/entry.js';
 import {
   CONF_ADD_LEARNER,
   confChange,
@@ -12,17 +13,15 @@ import {
   MSG_APP,
   MSG_HEARTBEAT,
   MSG_HEARTBEAT_RESP,
-  MSG_PROP,
-  MSG_READ_INDEX_RESP,
   RaftNode,
   READ_ONLY_LEASE_BASED,
   STATE_CANDIDATE,
   STATE_FOLLOWER,
   STATE_LEADER,
   Entry,
-  ENTRY_CONF_CHANGE_V2,
   ENTRY_NORMAL,
 } from '../../../src/raft/core/index.js';
+import { MSG_PROP, MSG_READ_INDEX_RESP } from '../../../src/raft/core/messages.js';
 import { utf8 } from '../../support/utf8.js';
 import { describeProgress, statusJson } from '../harness/describe.js';
 import { MemoryStorage } from '../harness/memory-storage.js';

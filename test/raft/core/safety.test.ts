@@ -1,25 +1,22 @@
 /** Minimal reproductions of the bugs that the random simulation (test/raft/sim) found in the core. */
 
 import { describe, expect, it } from 'vitest';
+import { encodeConfChange } from '../../../src/raft/core/conf-change-codec.js';
+import { ENTRY_CONF_CHANGE } from '../../../src/raft/core/entry.js';
 import {
   CONF_ADD_LEARNER,
   CONF_REMOVE_NODE,
   confChange,
   ConfState,
-  encodeConfChange,
   Entry,
-  ENTRY_CONF_CHANGE,
   ENTRY_NORMAL,
   HardState,
   Message,
   MSG_APP,
   MSG_APP_RESP,
   MSG_HEARTBEAT,
-  MSG_PRE_VOTE,
   MSG_PRE_VOTE_RESP,
   MSG_SNAP,
-  MSG_STORAGE_APPEND,
-  MSG_VOTE,
   MSG_VOTE_RESP,
   NO_DATA,
   RaftNode,
@@ -28,6 +25,7 @@ import {
   STATE_FOLLOWER,
   STATE_LEADER,
 } from '../../../src/raft/core/index.js';
+import { MSG_PRE_VOTE, MSG_STORAGE_APPEND, MSG_VOTE } from '../../../src/raft/core/messages.js';
 import { Cluster, newNode, RANDOM, type Member } from './cluster.js';
 
 const CONTEXT = new Uint8Array([7]);

@@ -4,25 +4,23 @@
  */
 
 import { NokvError } from '../../../src/base/errors.js';
+import { NO_LIMIT } from '../../../src/raft/core/ids.js';
 import {
   ConfState,
   decodeEntryChange,
   HardState,
-  isEmptyHardState,
   isLocalTarget,
   MSG_SNAP,
-  MSG_STORAGE_APPEND,
-  MSG_STORAGE_APPLY,
   Message,
   NO_DATA,
-  NO_LIMIT,
   RaftNode,
   Snapshot,
-  stateName,
   type AnyConfChange,
   type Entry,
   type RaftConfig,
 } from '../../../src/raft/core/index.js';
+import { MSG_STORAGE_APPEND, MSG_STORAGE_APPLY } from '../../../src/raft/core/messages.js';
+import { isEmptyHardState, stateName } from '../../../src/raft/core/state.js';
 import { describeEntries, describeMessage, describeProgress, describeReady } from './describe.js';
 import { EnvLog } from './env-log.js';
 import { ReportedError, ScriptError } from './go-parse.js';

@@ -18,18 +18,20 @@
  */
 
 import {
+  CONF_UPDATE_NODE,
+  TRANSITION_AUTO,
+  TRANSITION_JOINT_EXPLICIT,
+  TRANSITION_JOINT_IMPLICIT,
+} from '../../../src/raft/core/conf-change.js';
+import {
   CONF_ADD_LEARNER,
   CONF_ADD_NODE,
   CONF_REMOVE_NODE,
-  CONF_UPDATE_NODE,
   ConfState,
   MESSAGE_TYPE_NAMES,
   READ_ONLY_LEASE_BASED,
   READ_ONLY_SAFE,
   Snapshot,
-  TRANSITION_AUTO,
-  TRANSITION_JOINT_EXPLICIT,
-  TRANSITION_JOINT_IMPLICIT,
   confChange,
   confChangeV2,
   type AnyConfChange,

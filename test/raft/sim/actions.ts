@@ -2,15 +2,17 @@
 
 import type { Prng } from '../../../src/base/prng.js';
 import {
-  CONF_ADD_LEARNER,
-  CONF_ADD_NODE,
-  CONF_REMOVE_NODE,
   CONF_UPDATE_NODE,
-  confChange,
-  confChangeV2,
   TRANSITION_AUTO,
   TRANSITION_JOINT_EXPLICIT,
   TRANSITION_JOINT_IMPLICIT,
+} from '../../../src/raft/core/conf-change.js';
+import {
+  CONF_ADD_LEARNER,
+  CONF_ADD_NODE,
+  CONF_REMOVE_NODE,
+  confChange,
+  confChangeV2,
   type AnyConfChange,
   type ConfChangeSingle,
   type ConfState,

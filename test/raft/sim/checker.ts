@@ -15,13 +15,13 @@ import {
   MSG_SNAP,
   MSG_TIMEOUT_NOW,
   MSG_VOTE_RESP,
-  messageTypeName,
   type AnyConfChange,
   type ConfState,
   type Entry,
   type Message,
   type Snapshot,
 } from '../../../src/raft/core/index.js';
+import { messageTypeName } from '../../../src/raft/core/messages.js';
 import { changed, confText, isQuorum } from './conf-model.js';
 import type { Counts } from './counts.js';
 import type { DiskState } from './disk.js';

@@ -3,13 +3,12 @@
  * pure functions over ConfState.
  */
 
+import { TRANSITION_AUTO, TRANSITION_JOINT_EXPLICIT } from '../../../src/raft/core/conf-change.js';
 import {
   CONF_ADD_LEARNER,
   CONF_ADD_NODE,
   CONF_REMOVE_NODE,
   ConfState,
-  TRANSITION_AUTO,
-  TRANSITION_JOINT_EXPLICIT,
   type AnyConfChange,
   type ConfChangeSingle,
 } from '../../../src/raft/core/index.js';

@@ -2,7 +2,8 @@
 
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
-import { MSG_APP_RESP, NO_LIMIT, type Message } from '../../../src/raft/core/index.js';
+import { NO_LIMIT } from '../../../src/raft/core/ids.js';
+import { MSG_APP_RESP, type Message } from '../../../src/raft/core/index.js';
 import { plantStaleAcks } from './planted-bugs.js';
 import type { SimOptions } from './sim-options.js';
 import { Simulation } from './simulation.js';

@@ -7,11 +7,11 @@
 
 import { RaftError } from '../../../src/base/errors.js';
 import type { Prng } from '../../../src/base/prng.js';
+import { entrySize } from '../../../src/raft/core/entry.js';
 import {
   ConfState,
   Entry,
   ENTRY_NORMAL,
-  entrySize,
   HardState,
   NO_DATA,
   Snapshot,

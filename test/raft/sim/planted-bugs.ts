@@ -11,12 +11,12 @@ import {
   MSG_APP_RESP,
   MSG_HEARTBEAT,
   MSG_SNAP,
-  MSG_VOTE,
   RaftNode,
   ReadState,
   STATE_LEADER,
 } from '../../../src/raft/core/index.js';
 import { RaftLog } from '../../../src/raft/core/log.js';
+import { MSG_VOTE } from '../../../src/raft/core/messages.js';
 import { JointConfig, MajorityConfig } from '../../../src/raft/core/quorum.js';
 import { Raft } from '../../../src/raft/core/raft.js';
 import { ProgressTracker } from '../../../src/raft/core/tracker.js';

@@ -1,7 +1,8 @@
 /** The settings that a seed determines before the first step: members, core options, clocks, disks and network. */
 
 import type { Prng } from '../../../src/base/prng.js';
-import { NO_LIMIT, READ_ONLY_LEASE_BASED, type RaftConfig } from '../../../src/raft/core/index.js';
+import { NO_LIMIT } from '../../../src/raft/core/ids.js';
+import { READ_ONLY_LEASE_BASED, type RaftConfig } from '../../../src/raft/core/index.js';
 
 export type CoreOptions = Omit<RaftConfig, 'id' | 'storage' | 'random' | 'applied'>;
 

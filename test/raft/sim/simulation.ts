@@ -4,13 +4,13 @@
  */
 
 import { Prng } from '../../../src/base/prng.js';
+import { encodeConfChange } from '../../../src/raft/core/conf-change-codec.js';
+import { ENTRY_CONF_CHANGE } from '../../../src/raft/core/entry.js';
 import {
   CONF_ADD_NODE,
   confChange,
   ConfState,
-  encodeConfChange,
   Entry,
-  ENTRY_CONF_CHANGE,
   NO_DATA,
   READ_ONLY_LEASE_BASED,
   Snapshot,

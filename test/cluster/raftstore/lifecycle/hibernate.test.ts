@@ -3,7 +3,8 @@
 import { describe, expect, it, vi } from 'vitest';
 import type { Peer } from '../../../../src/cluster/raftstore/peer.js';
 import { FAMILY_DEFAULT } from '../../../../src/engine/key.js';
-import { MSG_PRE_VOTE, MSG_PRE_VOTE_RESP } from '../../../../src/raft/core/index.js';
+import { MSG_PRE_VOTE_RESP } from '../../../../src/raft/core/index.js';
+import { MSG_PRE_VOTE } from '../../../../src/raft/core/messages.js';
 import { utf8 } from '../../../support/utf8.js';
 import { IDS, TICK_MS } from '../store-group.js';
 import { TwoRegions } from '../two-regions.js';

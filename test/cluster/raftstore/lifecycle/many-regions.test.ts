@@ -4,7 +4,7 @@
 
 import { afterEach, expect, it, vi } from 'vitest';
 import { Peer } from '../../../../src/cluster/raftstore/peer.js';
-import { MSG_PRE_VOTE } from '../../../../src/raft/core/index.js';
+import { MSG_PRE_VOTE } from '../../../../src/raft/core/messages.js';
 import { type SimulatedCluster, startCluster, timesOf } from '../../../support/simulated-cluster.js';
 
 const keysOf = (regions: number): string[] => Array.from({ length: regions }, (_, i) => `k${100 + i}`);
