@@ -23,11 +23,6 @@ export class GhostList {
     return this.#buckets * WAYS;
   }
 
-  /** Memory held, bytes. */
-  get bytes(): number {
-    return this.#prints.length * 4;
-  }
-
   /** Remembers a fingerprint (unsigned, not 0), forgetting the oldest of its bucket. */
   add(print: number): void {
     if (this.#mask < this.#buckets - 1) {

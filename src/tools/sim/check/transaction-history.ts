@@ -85,10 +85,6 @@ export class TransactionHistory {
     this.#all = new Map(Array.from(known, (one) => [one.id, one]));
   }
 
-  get count(): number {
-    return this.#all.size;
-  }
-
   /** Begins a transaction. `isPast` marks a stale read. */
   begin(client: string, isPast = false): RecordedTransaction {
     const id = this.#all.size + 1;
