@@ -77,47 +77,7 @@ export async function connectWithEnv(
   return new OpenClient(new ByteClient(env, calls, nodes), format);
 }
 
-export type {
-  Awaitable,
-  Database,
-  DatabaseCollection,
-  DatabaseOperation,
-  DatabaseRow,
-  DatabaseRows,
-  DatabaseScan,
-  DatabaseSnapshot,
-  DatabaseTransaction,
-  DefinedCollection,
-  DefinedTransaction,
-} from '../types/database.js';
-export type {
-  DefinedOperation,
-  DefinedRangeDelete,
-  DefinedReadOptions,
-  DefinedScan,
-  Index,
-  IndexPageOptions,
-  IndexQuery,
-  IndexRange,
-  IndexReads,
-  IndexScan,
-  IndexScanOptions,
-  ReadTiming,
-  Timed,
-} from '../types/defined.js';
-export type { SchemaInput, SchemaOutput, StandardSchema } from '../indexes/standard-schema.js';
-export type {
-  CollectionCheck,
-  DefineOptions,
-  FieldPath,
-  FieldValues,
-  IndexCheck,
-  IndexInfo,
-  IndexOptions,
-  IndexState,
-  IndexValue,
-  StepOptions,
-} from '../indexes/types.js';
+export * from '../types/common-exports.js';
 export type { TypedClient } from './typed/typed-client.js';
 export type { ClusterCollection, TypedBatchInput, TypedTransaction } from '../types/cluster.js';
 export type {
@@ -148,48 +108,8 @@ export type {
   ClusterWatchOptions,
   TransactionPutOptions,
 } from '../types/cluster-options.js';
-export { endOf, type PrefixEnd, type TupleEnd } from '../../base/prefix-end.js';
-export type {
-  Filter,
-  Filtered,
-  FindOptions,
-  FoundPage,
-  LiveList,
-  LiveOptions,
-  LivePage,
-  Query,
-} from '../queries/types.js';
-export type { Page } from '../queries/page-types.js';
 export type { ClusterClient, ConnectOptions };
 export type { ClusterSavepoint, ClusterTransaction } from '../types/cluster.js';
-export type { Change, DeleteChange, PutChange } from '../../base/rows/change.js';
 export type { Row } from './cluster-scan.js';
-export type { Election, GuardedTransactionOptions, Leader, Leadership, Lock, LockOptions } from '../locks/types.js';
-export type { ModifyOptions, TxnModifyOptions } from '../../engine/concurrency/modify.js';
 export type { ClientTls } from '../../base/env.js';
 export type { Member, NodeStatus, RegionStatus, StoreAddress } from '../../cluster/rpc/messages/status.js';
-export type {
-  AtomicOptions,
-  Key,
-  RowEntry,
-  TxnAtomicOptions,
-  Value,
-  WriteConditions,
-} from '../../base/arguments/types.js';
-export {
-  BusyError,
-  ClosedError,
-  ConflictError,
-  type ConflictReason,
-  DuplicateError,
-  hasCode,
-  IoError,
-  NokvError,
-  type NokvErrorCode,
-  ReadOnlyError,
-  SchemaError,
-  TimeoutError,
-  TransactionDoneError,
-  type TransactionEnd,
-  TransactionTooLargeError,
-} from '../../base/errors.js';
