@@ -77,6 +77,7 @@ export async function connectWithEnv(
   return new OpenClient(new ByteClient(env, calls, nodes), format);
 }
 
+// eslint-disable-next-line no-restricted-syntax -- This file is an entry point of the package.
 export * from '../types/common-exports.js';
 export type { TypedClient } from './typed/typed-client.js';
 export type { ClusterCollection, TypedBatchInput, TypedTransaction } from '../types/cluster.js';
