@@ -15,7 +15,6 @@ interface Rule {
   readonly prefix: Uint8Array;
   /** Values of at least this many bytes are separated. */
   readonly threshold: number;
-  readonly name: string;
 }
 
 const FAMILY_BYTES: Readonly<Record<FamilyName, number>> = {
@@ -27,41 +26,21 @@ const FAMILY_BYTES: Readonly<Record<FamilyName, number>> = {
 export class ValuePlacement {
   readonly #threshold: number;
   readonly #rules: readonly Rule[];
-  /** How often each rule decided. The last element counts the writes that no rule matched. */
-  readonly #decisions: Float64Array;
 
   constructor(options: Options) {
     this.#threshold = options.valueThreshold;
     this.#rules = options.valuePolicies.map(ruleOf);
-    this.#decisions = new Float64Array(this.#rules.length + 1);
   }
 
   /** True if the value goes to the value log. This is a hot path, called for every write. */
   isSeparated(family: number, key: KeyBuffer, valueLength: number): boolean {
     if (family === FAMILY_SYSTEM && isReceiptKey(key.bytes, 0, key.length)) return false;
     const rules = this.#rules;
-    if (rules.length === 0) return valueLength >= this.#threshold;
     for (let i = 0; i < rules.length; i++) {
       const rule = rules[i] as Rule;
-      if (!matches(rule, family, key)) continue;
-      this.#decisions[i] = (this.#decisions[i] as number) + 1;
-      return valueLength >= rule.threshold;
+      if (matches(rule, family, key)) return valueLength >= rule.threshold;
     }
-    const last = this.#decisions.length - 1;
-    this.#decisions[last] = (this.#decisions[last] as number) + 1;
     return valueLength >= this.#threshold;
-  }
-
-  /** How often each rule decided, by `family:prefix:strategy`; empty without rules. */
-  counters(): Record<string, number> {
-    const counters: Record<string, number> = {};
-    this.#rules.forEach((rule, i) => {
-      counters[rule.name] = (counters[rule.name] ?? 0) + (this.#decisions[i] as number);
-    });
-    if (this.#rules.length > 0) {
-      counters['_total_decisions'] = this.#decisions.reduce((sum, count) => sum + count, 0);
-    }
-    return counters;
   }
 }
 
@@ -69,12 +48,10 @@ function ruleOf(policy: ValuePolicy): Rule {
   const family = policy.columnFamily === undefined ? 0 : FAMILY_BYTES[policy.columnFamily];
   const buffer = new KeyBuffer();
   buffer.encodePrefix(FAMILY_DEFAULT, policy.prefix ?? '');
-  const shown = typeof policy.prefix === 'string' ? policy.prefix : Buffer.from(policy.prefix ?? '').toString('hex');
   return {
     family,
     prefix: buffer.copy().subarray(1),
     threshold: thresholdOf(policy),
-    name: `${policy.columnFamily ?? '*'}:${shown}:${policy.strategy}`,
   };
 }
 
