@@ -263,7 +263,7 @@ describe('an HTTP route', () => {
     authenticator.throttle.waitMs = () => 0;
     authenticator.awaitCatalog = () => Promise.resolve(!isUnknown);
     const files = { html: '', style: '', script: '' };
-    const json = JSON.stringify({ regions: [[1, '', 'session:1']], operators: [] });
+    const json = JSON.stringify({ regions: [[1, '', 'session:1']], operators: [], alarms: [], snapshotLines: [] });
     const other = (name: string): string => (MEASURES.some((one) => one === name) ? '{"starts":[]}' : '[]');
     const view = (name: string) => Promise.resolve(name === 'cluster' ? json : other(name));
     const site = new PdSite({ files, isLocalOnly: false, view });
