@@ -16,7 +16,7 @@ export class TimeWorld extends SimulatedCluster {
   constructor(seed: number, homes: readonly (readonly number[])[]) {
     const [stores, hasPd] = [[...new Set(homes.flat())], homes.length > 1];
     const regions = regionsCutAt(hasPd ? ['m'] : [], []).map((region, i) => {
-      return { ...region, members: homes[i] ?? [] };
+      return { ...region, storeIds: homes[i] ?? [] };
     });
     super({ seed, stores, regions, times, pdSize: hasPd ? 1 : 0, pd: { times } });
     this.all = hasPd ? ['pd', ...stores] : stores;

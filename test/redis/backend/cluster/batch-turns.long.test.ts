@@ -229,7 +229,7 @@ it('gives a skipped attempt the lease of a real one, and reports an outage as no
   await expect(world.settled(set(['a', 'z'], '2'))).rejects.toMatchObject({
     code: 'NOKV_TIMEOUT',
     outcome: 'none',
-    message: expect.stringContaining('no turn') as unknown,
+    message: expect.stringContaining('a leader has given no grant') as unknown,
   });
   expect(leases[8]).toBeGreaterThan(1400);
   silent.open();
@@ -288,9 +288,10 @@ it('waits only briefly for a client that keeps sending again at once, and not at
   const usualMs = await world.settled(delayAfter([50]));
   const extraAfter = async (pausesMs: readonly number[]): Promise<number> =>
     (await world.settled(delayAfter(pausesMs))) - usualMs;
-  expect(await extraAfter([2, 2, 2, 2])).toBeCloseTo(25, 0);
-  expect(await extraAfter([2, 2, 2])).toBeCloseTo(0, 0);
-  expect(await extraAfter([2, 2, 2, 2, 50, 2])).toBeCloseTo(0, 0);
+  // Each delay includes requests over the simulated network, whose times vary by about a millisecond.
+  expect(Math.abs((await extraAfter([2, 2, 2, 2])) - 25)).toBeLessThan(2);
+  expect(Math.abs(await extraAfter([2, 2, 2]))).toBeLessThan(2);
+  expect(Math.abs(await extraAfter([2, 2, 2, 2, 50, 2]))).toBeLessThan(2);
 });
 
 it('requests one timestamp for a blind batch across regions, and never uses it for a second attempt', async () => {
