@@ -137,14 +137,13 @@ function positionsOf(index: IndexShape | undefined, key: string, ticket: Ticket)
     .map((tuple) => [...folded(index, tuple), key]);
 }
 
-function isInRange({ index, bounds }: Query, { key, position }: Entry): boolean {
+function isInRange({ index, bounds }: Query, { key, position }: Entry, takesNulls = false): boolean {
   return Object.entries(bounds).every(([name, bound]) => {
     if (typeof bound === 'string' && name === 'prefix') return key.startsWith(bound);
     const values = typeof bound === 'string' ? [bound] : folded(index!, bound);
     // A null decides the comparison only if the bound names it.
-    if (position[values.findIndex((value, i) => compareValues(position[i] ?? null, value) !== 0)] === null) {
-      return false;
-    }
+    const deciding = position[values.findIndex((value, i) => compareValues(position[i] ?? null, value) !== 0)];
+    if (deciding === null && !takesNulls) return false;
     const order = compare(position, values);
     return { prefix: order === 0, gte: order >= 0, gt: order > 0, lte: order <= 0, lt: order < 0 }[name];
   });
@@ -156,6 +155,13 @@ export function entriesOf(rows: Rows, query: Query): Entry[] {
     .flatMap(([key, value]) => positionsOf(query.index, key, value).map((position) => ({ key, value, position })))
     .filter((entry) => isInRange(query, entry))
     .sort((a, b) => compare(a.position, b.position) * (query.reverse ? -1 : 1));
+}
+
+/** True if an entry sorts between the bounds of a query, but a null in a later field keeps it out of the range. */
+export function hasGap(rows: Rows, query: Query): boolean {
+  return [...rows]
+    .flatMap(([key, value]) => positionsOf(query.index, key, value).map((position) => ({ key, value, position })))
+    .some((entry) => entry.position[0] !== null && isInRange(query, entry, true) && !isInRange(query, entry));
 }
 
 export const isMatch = (query: Query, { key, value }: Row): boolean => FILTERS[query.filter]?.(value, key) ?? true;

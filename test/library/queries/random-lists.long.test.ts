@@ -22,6 +22,7 @@ import { FollowedList, type Version } from './followed-list.js';
 import {
   compare,
   entriesOf,
+  hasGap,
   type Entry,
   INDEXES,
   type IndexShape,
@@ -360,6 +361,19 @@ class Run {
     const name = JSON.stringify({ maxRead, ...query });
     const rest = entriesOf(this.#rows, query);
     let cursor: string | undefined;
+    if (hasGap(this.#rows, query)) {
+      // The entries in a gap count as examined, so the model cannot tell where each page ends.
+      const found = [];
+      do {
+        const page: Result = await this.#reader.sourceOf(query).find({ cursor, maxRead, ...optionsOf(query) });
+        expect(page.rows.length, name).toBeLessThanOrEqual(query.limit);
+        expect(page.examined, name).toBeLessThanOrEqual(maxRead);
+        found.push(...plain(page.rows));
+        cursor = page.cursor;
+      } while (cursor !== undefined);
+      expect(found, name).toEqual(plain(matchesOf(this.#rows, query)));
+      return;
+    }
     do {
       const page = await this.#reader.sourceOf(query).find({ cursor, maxRead, ...optionsOf(query) });
       const matches = rest

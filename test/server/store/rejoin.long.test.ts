@@ -152,7 +152,7 @@ describe('rejoinStore', () => {
   ])('refuses and changes nothing if %s', async (_name, places, stopped, reason) => {
     const regions = regionsCutAt(['m'], ALL).map((one, i) => ({
       ...one,
-      members: places[i] ?? [],
+      storeIds: places[i] ?? [],
     }));
     const world = await new RepairWorld({ pdSize: 1, regions }).start();
     for (const id of [3, ...stopped]) world.kill(id);

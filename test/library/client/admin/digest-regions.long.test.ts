@@ -56,6 +56,8 @@ async function differingStores(group: StoreGroup, nodes: DigestNodes): Promise<n
 describe('digests of a cluster', () => {
   it('equal those of the underlying databases, at a snapshot before later writes', async () => {
     await using group = await started(1);
+    // A follower learns of the last commit only with the next tick.
+    await group.until(() => [...group.stores.values()].every(({ db }) => [...db.db.versions('k79')].length > 0));
     const asOf = group.clock.nowMs() + 1e6;
     const expected = await Promise.all(
       [...group.stores.values()].map(async ({ db }) =>

@@ -77,16 +77,21 @@ describe('a watcher', () => {
   it.each([[[]], [['g']]])('promptly receives a write after an idle period, split at %j', async (cuts) => {
     // Some packets are slow by chance, and would be taken for a pause of the watch.
     const link = { delayUs: 100, jitterUs: 400, bytesPerUs: 100, lossPerMille: 0, isSteady: true };
-    const world = await startCluster({ seed: new SimulatedWorld(4, link), cuts });
-    const db = await world.connect();
-    const watch = db.watch();
-    const next = watch.next();
-    await world.pass(25_000);
-    await world.settled(db.put('a', '1'));
-    const beganUs = world.world.nowUs;
-    await world.settled(next);
-    expect(world.world.nowUs - beganUs).toBeLessThan(20_000);
-    await world.settled(db.close());
+    const delaysUs: number[] = [];
+    for (let seed = 1; seed <= 5; seed++) {
+      const world = await startCluster({ seed: new SimulatedWorld(seed, link), cuts });
+      const db = await world.connect();
+      const watch = db.watch();
+      const next = watch.next();
+      await world.pass(25_000);
+      await world.settled(db.put('a', '1'));
+      const beganUs = world.world.nowUs;
+      await world.settled(next);
+      delaysUs.push(world.world.nowUs - beganUs);
+      await world.settled(db.close());
+    }
+    // A single delay may include a simulated step that is slow by chance, so the median counts.
+    expect(delaysUs.sort((a, b) => a - b)[2]).toBeLessThan(10_000);
   });
 
   it('receives writes that arrive while it requests a timestamp from an unavailable PD', async () => {
