@@ -74,10 +74,11 @@ describe('an acknowledged write', () => {
   );
 
   guarantee('shares its sync with concurrent writes', async ({ rows, form }) => {
-    const syncs = form.disks[0]!.injectFault({ op: 'sync', nth: Infinity });
+    const syncs = form.disks.map((disk) => disk.injectFault({ op: 'sync', nth: Infinity }));
     await times(200, (n) => rows.put(`k${n}`, { n }, DISK));
-    expect(syncs.matches).toBeGreaterThan(0);
-    expect(syncs.matches).toBeLessThan(20);
+    // A cluster acknowledges a write once a majority has synced it.
+    expect(syncs.filter(({ matches }) => matches > 0).length).toBeGreaterThan(syncs.length / 2);
+    for (const { matches } of syncs) expect(matches).toBeLessThan(20);
   });
 });
 
