@@ -30,6 +30,7 @@ import { restoreWorkdir, STEP_MS_MAX } from './restores.js';
 const ANY_TIME = { fromMs: -Infinity, toMs: Infinity };
 /** A run proves nothing unless this many of its restores had rows. */
 const RESTORES_MIN = 2;
+const FURTHER_RESTORES_MAX = 10;
 
 export const isSame = (a: Rows, b: Rows): boolean => String([...a]) === String([...b]);
 
@@ -116,8 +117,9 @@ export class RestoreAudit {
     }
   }
 
-  /** @throws Violation */
-  mustHaveRestored(): void {
+  /** Restores again while too few restores had rows, as a random choice may be refused. @throws Violation */
+  async mustHaveRestored(): Promise<void> {
+    for (let i = 0; i < FURTHER_RESTORES_MAX && this.#restoresWithRows < RESTORES_MIN; i++) await this.restoreSome();
     if (this.#restoresWithRows >= RESTORES_MIN) return;
     const text = `only ${this.#restoresWithRows} restores had rows, which proves nothing`;
     throw new Violation('progress', text);

@@ -50,7 +50,7 @@ async function runRollback(run: SimRun): Promise<void> {
     throw new Violation('restored-whole', 'the end of the log differs from the cluster');
   }
   await audit.restoreSome();
-  audit.mustHaveRestored();
+  await audit.mustHaveRestored();
   await host.takeLastBackup();
   await host.catchUp();
   host.machine.die({ kind: 'kill' });
