@@ -83,7 +83,8 @@ export class ModelRun {
 
   /** Returns the last sequence number after an ingest of these writes. */
   seqAfterIngest(writes: readonly WriteSpec[]): number {
-    return this.#model.seq + (writes.some(({ type }) => type !== 'deleteRange') ? 2 : 1);
+    // The ingest of a member always has a row, which is the owner's receipt.
+    return this.#model.seq + (this.isMember || writes.some(({ type }) => type !== 'deleteRange') ? 2 : 1);
   }
 
   /** Applies the step, and returns the function that checks its result. */
@@ -113,10 +114,13 @@ export class ModelRun {
       case 'burst':
         for (const writes of step.calls) this.#write(writes);
         return undefined;
-      case 'ingest':
+      case 'ingest': {
+        const end = this.seqAfterIngest(step.writes);
         model.ingest(...step.writes.map((write) => modelWrite(write, model.nowMs)));
+        model.skipTo(end);
         this.#ends.add(model.seq);
         return undefined;
+      }
       case 'advance':
         model.nowMs += step.ms;
         return undefined;
