@@ -310,6 +310,10 @@ function valuesOf(file: string): string[] {
   const names: string[] = [];
   for (const statement of ts.createSourceFile(file, read(file), ts.ScriptTarget.Latest).statements) {
     if (ts.isExportDeclaration(statement) && !statement.isTypeOnly) {
+      if (statement.exportClause === undefined) {
+        const { text } = statement.moduleSpecifier as TypeScript.StringLiteral;
+        names.push(...valuesOf(posix.join(posix.dirname(file), text.replace(/\.js$/, '.ts'))));
+      }
       if (statement.exportClause === undefined || !ts.isNamedExports(statement.exportClause)) continue;
       const values = statement.exportClause.elements.filter((element) => !element.isTypeOnly);
       names.push(...values.map((element) => element.name.text));
