@@ -169,6 +169,26 @@ describe.each(FORMS)('the root in %s', (name) => {
     expect(await db.get(storedKey(['notes'], 'n1'))).toHaveLength(1);
   });
 
+  test('modifies its own keys, but no row of a collection', async ({ db }) => {
+    const counts = await addCollections(db);
+    const defined = (await db.scan({ ...STORED, prefix: storedKey(['users', '\0r']) }).take(1))[0]!.key;
+    const calls = [
+      (key: Uint8Array) => db.modify(key, () => '2'),
+      (key: Uint8Array) => db.transaction((txn) => txn.modify(key, () => '2')),
+    ];
+    for (const modify of calls) {
+      for (const key of [storedKey(['notes'], 'n1'), defined]) {
+        const before = await db.get(key);
+        await expect(modify(key)).rejects.toMatchObject(REFUSED);
+        expect(await db.get(key)).toEqual(before);
+      }
+      await putAll(db, FEW);
+      for (const key of FEW) expect(String(Buffer.from((await modify(key))!))).toBe('2');
+      expect(await keysOf(db.scan())).toEqual(sorted(FEW));
+    }
+    expect(await counts()).toEqual(INTACT);
+  });
+
   test('spares a collection that is created after a key with its prefix', async ({ db }) => {
     await putAll(db, LOOKALIKES.slice(0, 2));
     const snapshot = await db.snapshot();

@@ -153,7 +153,8 @@ export class DbTransactionView extends TransactionView<ByteTransaction> implemen
     return isPlain ? iterator : new DecodedIterator(iterator, format);
   }
 
-  protected get root(): RootTransaction {
+  /** @internal */
+  get root(): RootTransaction {
     return new RootTransaction(this.rows, this.rows.unwrittenKeys);
   }
 }

@@ -222,14 +222,15 @@ export abstract class HandleView<H extends ByteHandle<X>, X extends ByteTransact
     options: CallOptions | undefined,
   ): Promise<unknown> {
     const format = this.formatOf(options);
-    const row = plainRow(this.rows.strayWrites, format, key);
+    const row = plainRow<X>(this.rows.strayWrites, format, key, (transaction) => this.viewOf(transaction).root);
     const check = this.format.guard.check(format === this.format);
     if (check !== undefined) await check.done;
     const transact = (body: (transaction: X) => unknown, run: object): Promise<unknown> => {
       const begin = (): Promise<unknown> => this.rows.transaction(body, { isolation: 'serializable', ...run });
       return this.untilWritten(row.storedKey)?.then(begin) ?? begin();
     };
-    return modifyRow<X>(transact, row, fn, plainOptions(options), this.loneAttempt?.());
+    // The stand-in lacks the reads with which the root checks a shared key.
+    return modifyRow<X>(transact, row, fn, plainOptions(options), row.isShared ? undefined : this.loneAttempt?.());
   }
 
   watch(options?: CallOptions): Watch<unknown> {

@@ -23,7 +23,8 @@ export abstract class TransactionView<X extends ByteTransaction> extends RowView
    */
   abstract in(place: unknown): unknown;
 
-  protected abstract override get root(): RootTransaction;
+  /** @internal */
+  abstract override get root(): RootTransaction;
 
   protected override formatOf(options: CallOptions | undefined): RowFormat {
     const format = super.formatOf(options);
@@ -52,7 +53,7 @@ export abstract class TransactionView<X extends ByteTransaction> extends RowView
     try {
       const { rows } = this;
       const format = this.formatOf(options);
-      const row = plainRow(rows.strayWrites, format, key);
+      const row = plainRow<X>(rows.strayWrites, format, key, () => this.root);
       const check = format.guard.check(true);
       if (check !== undefined) this.dependOn(check);
       const id = Buffer.from(row.storedKey).toString('latin1');

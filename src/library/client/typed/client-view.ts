@@ -215,7 +215,8 @@ export class ClientTransactionView
     this.client = client;
   }
 
-  protected get root(): RootTransaction {
+  /** @internal */
+  get root(): RootTransaction {
     const { client, rows } = this;
     const writes = (): RootWrites => rows.rootWrites((buffer) => new DeferredRootWrites(client, buffer));
     return new RootTransaction(rows, { client, writes });
