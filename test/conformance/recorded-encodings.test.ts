@@ -240,4 +240,19 @@ describe.each(FORMS)('the recorded encodings in %s', (name) => {
     }
     expect(await (await db.define('users')).count()).toBe(1);
   });
+
+  test('refuse a plain handle that is older than the definition', async ({ db, other }) => {
+    const [used, unused] = [rowsOf(db, 'users', PACKED), rowsOf(other, 'users', {})];
+    await used.put('k', { name: 'Ada' });
+    const users = await db.define('users', { adopt: true, ...PACKED });
+    for (const [rows, root] of [[used, db] as const, [unused, other] as const]) {
+      for (const [kind, call] of Object.entries<Call>({ ...OTHER_CALLS, put: (one) => one.put('k', 'v') })) {
+        const outcome = await outcomeOf(() => call(rows, asDb(root)));
+        expect(outcome, kind).toMatchObject({ message: 'Cannot use collection "users": it is a defined collection' });
+      }
+    }
+    expect(await users.check()).toMatchObject({ isConsistent: true, rows: 1 });
+    await users.drop();
+    await used.put('k', 'plain again');
+  });
 });

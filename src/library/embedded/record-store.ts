@@ -3,9 +3,10 @@
 import type { BatchInput, WriteConditions } from '../../base/arguments/types.js';
 import { IN_METADATA } from '../../base/rows/metadata-key.js';
 import type { Db as EngineDb } from '../../engine/db.js';
-import type { RunningCheck } from '../encoding/encoding-record.js';
+import { collectionNameOf, type RunningCheck } from '../encoding/encoding-record.js';
 import type { Found } from '../handles/backend.js';
 import type { RecordStore, TestedScan } from '../handles/encoding-guards.js';
+import { mustBePlain } from '../indexes/format/layout.js';
 
 export class EmbeddedRecords implements RecordStore {
   readonly #db: EngineDb;
@@ -13,7 +14,7 @@ export class EmbeddedRecords implements RecordStore {
   readonly #queued = new Map<string, Uint8Array>();
 
   /** A reader of a worker thread has only the reads of a database. It never stores rows, so it needs no more. */
-  constructor(db: Pick<EngineDb, 'get' | 'scan'>) {
+  constructor(db: Pick<EngineDb, 'get' | 'has' | 'scan'>) {
     this.#db = db as EngineDb;
   }
 
@@ -53,6 +54,10 @@ export class EmbeddedRecords implements RecordStore {
 
   scan(options: object): TestedScan {
     return this.#db.scan(options);
+  }
+
+  mustBePlain(prefix: Uint8Array): void {
+    mustBePlain(this.#db, prefix, collectionNameOf(prefix) as string);
   }
 }
 

@@ -64,8 +64,8 @@ export interface RecordStore {
   /** Stores a record, or deletes it if `value` is undefined. */
   replace(key: Uint8Array, value: Found): Promise<void>;
   scan(range: TestedRange): TestedScan;
-  /** Rejects if the collection is defined. An embedded database lacks this method, because `collection` tests that. */
-  mustBePlain?(prefix: Uint8Array): Promise<void>;
+  /** Throws or rejects if the collection is defined. It may have been defined since its handle was created. */
+  mustBePlain(prefix: Uint8Array): Awaitable<void>;
   /** Makes `sync` and `close` wait for a check, which a write may be waiting for. */
   track?(check: Promise<void>): void;
   /** Returns a rejected promise once `close` has been called. A later call must not join a check that it waits for. */
@@ -184,7 +184,7 @@ class Guard implements FormatGuard {
       });
     }
     const stored = isEmptyRecord(this.wanted) ? undefined : store.read(key);
-    const isPlain = this.prefix.length === 0 ? undefined : store.mustBePlain?.(this.prefix);
+    const isPlain = this.prefix.length === 0 ? undefined : store.mustBePlain(this.prefix);
     const found = isPlain === undefined ? stored : Promise.all([stored, isPlain]).then(([bytes]) => bytes);
     return andThen(found, (bytes) => this.#judge(key, bytes, isStoring));
   }
