@@ -43,6 +43,8 @@ export interface MemberLink {
   watch(range: EncodedRange, start: WatchStart): OpenWatch;
   /** Syncs the member's own writes, if any of them may not be durable yet. */
   syncOwn(): Promise<void>;
+  /** Resolves when the writes and commits that this member has started have settled. Undefined if there are none. */
+  untilWritten(): Promise<void> | undefined;
   /** Resolves when the pending writes have finished. */
   drain(): Promise<void>;
   /** Leaves the database. If this member runs the owner, that closes too. */

@@ -1,6 +1,7 @@
 /**
  * The watches that a program has opened on one handle of a database. `settle` and `close` let them deliver the changes
- * that were acknowledged before. `close` includes the writes that still wait for the WAL or for their sync.
+ * that were acknowledged before. `close` includes the earlier writes that it still stores: those that wait in the queue
+ * of a defined collection, for the owner of a shared database, for the WAL or for their sync.
  *
  * A loop may need any time for a change, and may itself await `settle` or `close`. Both calls therefore wait at most
  * WATCH_BODY_MS for one run of a loop's body, and WATCH_DELIVERY_MS in all. A loop may call `settle` for each change,
@@ -18,6 +19,12 @@ import type { OpenWatch } from '../core/member-link.js';
 import type { DbParts } from '../parts.js';
 
 const POLL_MS = 2;
+
+/** The queues in which a handle holds writes before it passes them to the engine. */
+interface WriteQueues {
+  /** Resolves when the writes that are queued now have settled. Returns undefined if there are none. */
+  untilWritten(): Promise<unknown> | undefined;
+}
 
 export class OpenWatches {
   readonly #parts: DbParts;
@@ -52,10 +59,18 @@ export class OpenWatches {
    * loop may use it. If all consumers have handled their changes, this method calls `closeDatabase` at once. Later
    * calls return the same promise.
    */
-  close(closeDatabase: () => Promise<void>): Promise<void> {
+  close(queues: WriteQueues, closeDatabase: () => Promise<void>): Promise<void> {
     if (this.#closing !== undefined) return this.#closing;
-    const proceed = (): Promise<void> => this.#deliverAndClose(closeDatabase);
-    return (this.#closing = this.#untilSynced()?.then(proceed, proceed) ?? proceed());
+    const deliver = (): Promise<void> => this.#deliverAndClose(closeDatabase);
+    const proceed = (): Promise<void> => this.#untilSynced()?.then(deliver, deliver) ?? deliver();
+    return (this.#closing = this.#untilWritten(queues)?.then(proceed) ?? proceed());
+  }
+
+  /** Waits for the writes that have not reached the write queue. Returns undefined if no watch has to wait. */
+  #untilWritten(queues: WriteQueues): Promise<unknown> | undefined {
+    if (this.#watches.size === 0) return undefined;
+    const pending = [queues.untilWritten(), this.#parts.core.member?.untilWritten()].filter((one) => one !== undefined);
+    return pending.length === 0 ? undefined : Promise.allSettled(pending);
   }
 
   /** A watch learns of a write only after its sync. Returns undefined if no watch has to wait for one. */

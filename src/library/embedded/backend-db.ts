@@ -58,7 +58,7 @@ export class BackendDb extends EngineDb {
   }
 
   override close(): Promise<void> {
-    return this.openWatches.close(() => {
+    return this.openWatches.close(this.openCollections, () => {
       this.lockEvents.close();
       return this.openCollections.close(() => super.close());
     });

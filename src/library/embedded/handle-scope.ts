@@ -53,7 +53,7 @@ export class HandleScope {
 
   /** Ends what the handle has left open, and syncs its writes. The shared database stays open. */
   #deliverAndClose(): Promise<void> {
-    return this.db.openWatches.close(() => {
+    return this.db.openWatches.close(this.db.openCollections, () => {
       this.db.lockEvents.close();
       return this.db.openCollections.close(() => this.#close());
     });

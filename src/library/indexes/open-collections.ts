@@ -29,12 +29,17 @@ export class OpenCollections {
   readonly commits = new Set<Promise<void>>();
   #closing: Promise<void> | undefined;
 
-  /** Calls `next` when the writes that are queued now have settled. If there are none, it calls `next` at once. */
-  afterWrites<T>(next: () => Promise<T>): Promise<T> {
-    if (this.queues.size === 0 && this.commits.size === 0) return next();
+  /** Resolves when the writes that are queued now have settled. Returns undefined if there are none. */
+  untilWritten(): Promise<unknown> | undefined {
+    if (this.queues.size === 0 && this.commits.size === 0) return undefined;
     const pending = [...this.queues.values()].flatMap((queue) => queue.settled() ?? []);
     for (const commit of this.commits) pending.push(commit);
-    return pending.length === 0 ? next() : Promise.all(pending).then(next);
+    return pending.length === 0 ? undefined : Promise.all(pending);
+  }
+
+  /** Calls `next` when the writes that are queued now have settled. If there are none, it calls `next` at once. */
+  afterWrites<T>(next: () => Promise<T>): Promise<T> {
+    return this.untilWritten()?.then(next) ?? next();
   }
 
   /**

@@ -150,6 +150,30 @@ byDefault('close delivers the writes that still wait for their sync', async ({ d
   expect(handled).toEqual(['a', 'b', 'c', 'd']);
 });
 
+const UNAWAITED: Record<string, (rows: Rows) => Promise<unknown>> = {
+  puts: (rows) => Promise.all(['b', 'c'].map((key) => rows.put(key, { n: 1 }))),
+  'puts behind a clear': (rows) => Promise.all([rows.clear(), rows.put('b', { n: 1 }), rows.put('c', { n: 1 })]),
+};
+for (const [name, write] of Object.entries(UNAWAITED)) {
+  byDefault(`close delivers the ${name} of its own turn`, async ({ db, rows, advance }) => {
+    const { handled, ended } = follow(rows, () => advance(20));
+    await fill(rows, 'a');
+    await advance(300);
+    await Promise.all([write(rows), db.close(), ended]);
+    expect(handled).toEqual(['a', 'b', 'c']);
+  });
+}
+
+byDefault('close delivers a commit of its own turn', async ({ db, rows, advance }) => {
+  const { handled, ended } = follow(rows);
+  await fill(rows, 'a');
+  await advance(300);
+  const txn = db.begin();
+  txn.in(rows).put('b', { n: 1 });
+  await Promise.all([txn.commit(), db.close(), ended]);
+  expect(handled).toEqual(['a', 'b']);
+});
+
 guarantee('close lets a loop finish its last change', async ({ db, rows, plain, advance }) => {
   const { handled, ended } = follow(rows, (key) => advance(500).then(() => plain.put(key, 1)));
   await fill(rows, 'a');

@@ -164,6 +164,10 @@ export class Member implements MemberLink {
     if (this.writer?.hasUnsynced === true) await this.writer.sync().catch(passLostFile);
   }
 
+  untilWritten(): Promise<void> | undefined {
+    return this.#session?.untilWritten();
+  }
+
   async drain(): Promise<void> {
     await Promise.allSettled([this.#session?.drain(), ...this.tasks]);
   }

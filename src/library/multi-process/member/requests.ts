@@ -322,9 +322,11 @@ export class Requests {
     }
   }
 
-  /** Resolves when the chosen requests have settled. */
-  async settled(isChosen: (request: Request) => boolean): Promise<void> {
-    await Promise.allSettled([...this.#open.values()].filter(isChosen).map(({ promise }) => promise));
+  /** Resolves when the chosen requests have settled. Returns undefined if there are none. */
+  settled(isChosen: (request: Request) => boolean): Promise<void> | undefined {
+    const chosen = [...this.#open.values()].filter(isChosen);
+    if (chosen.length === 0) return undefined;
+    return Promise.allSettled(chosen.map(({ promise }) => promise)).then(() => undefined);
   }
 }
 

@@ -152,9 +152,15 @@ export class Session implements LinkUser {
   }
 
   /** Resolves when the pending writes have finished. Calls that can be repeated later do not delay it. */
-  drain(): Promise<void> {
+  async drain(): Promise<void> {
     this.writer.seal();
-    return this.#requests.settled(({ delaysClose }) => delaysClose);
+    await this.#requests.settled(({ delaysClose }) => delaysClose);
+  }
+
+  /** @see MemberLink.untilWritten */
+  untilWritten(): Promise<void> | undefined {
+    this.writer.seal();
+    return this.#requests.settled(({ changesRows }) => changesRows);
   }
 
   close(): Promise<void> {
