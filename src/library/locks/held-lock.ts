@@ -81,8 +81,16 @@ export class HeldLock<Txn> implements Lock<Txn> {
     try {
       return await host.transaction(
         async (reads, transaction) => {
-          await this.#mustBeHolderIn(reads);
-          return host.store.strayWrites.run(reads, fn, transaction);
+          const checked = this.#mustBeHolderIn(reads);
+          // A nested transaction may only read. Its function runs before the check ends, so that a write fails the
+          // enclosing transaction before that one commits.
+          if (reads.enclosing === undefined) await checked;
+          else checked.catch(() => undefined);
+          try {
+            return await host.store.strayWrites.run(reads, fn, transaction);
+          } finally {
+            if (reads.enclosing !== undefined) await checked;
+          }
         },
         { ...options, isolation: 'serializable' },
       );

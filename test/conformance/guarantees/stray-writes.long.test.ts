@@ -83,6 +83,9 @@ guarantee('every function of a transaction is checked, however it ends', async (
     () => rows.transaction(() => void db.transaction(stray)),
     () => rows.transaction(() => second.transaction(async (txn) => txn.put('z', (await txn.get('a')) ?? ONE))),
     () => rows.transaction(() => lock.transaction((txn) => txn.put('z', ONE))),
+    () => rows.transaction((txn) => (void lock.transaction((inner) => inner.put('z', ONE)), txn.put('a', ONE))),
+    () => rows.transaction((txn) => (void lock.transaction(stray), txn.put('a', ONE))),
+    () => rows.modify('a', () => (void lock.transaction((inner) => inner.put('z', ONE)), ONE)),
     async () => {
       const txn = rows.begin();
       await txn.modify('a', stray);
@@ -103,6 +106,7 @@ guarantee('a function may read, lock, and write after an await or its own end', 
   await prepare(scene);
   expect(await rows.transaction(() => second.transaction((txn) => txn.get('a')))).toEqual({ n: 0 });
   const lock = await rows.transaction(() => rows.lock('job'));
+  expect(await rows.transaction(() => lock.transaction((txn) => txn.get('a')))).toEqual({ n: 0 });
   await rows.transaction(() => lock.unlock());
   await db.transaction(() => db.define('third'));
   await rows.transaction((txn) => (txn.rollback(), second.put('b', ONE)));
