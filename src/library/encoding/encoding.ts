@@ -17,7 +17,7 @@ import type { NumberFormat } from '../../base/rows/stored-number.js';
 import { closestName } from '../../base/text/closest-name.js';
 import { isUtf8Text } from '../../base/text/utf8.js';
 import { checkJsonSize, endangeredHeapBytes } from './decoded-size.js';
-import { checkJsonContent } from './lost-content.js';
+import { checkJsonContent, stringifyJson } from './lost-content.js';
 import { MSGPACK_CODER } from './msgpack.js';
 import { decodeOrdered, encodeOrdered, type OrderedKey } from './ordered.js';
 import { shapedJson } from './shaped/shaped-json.js';
@@ -102,7 +102,7 @@ function bytesOf(value: unknown): Uint8Array | string {
 }
 
 function jsonOf(value: unknown): string {
-  const text = JSON.stringify(value) as string | undefined;
+  const text = stringifyJson(value);
   if (text === undefined) throw new TypeError(`${typeof value} has no JSON`);
   checkJsonContent(value);
   return text;

@@ -7,7 +7,7 @@
  * public fields, and the `undefined` that JSON omits.
  */
 
-import { isBoxedPrimitive, isDate, isMap, isSet } from 'node:util/types';
+import { isBigIntObject, isBoxedPrimitive, isDate, isMap, isSet } from 'node:util/types';
 import { isBytes, isError, isPromiseLike } from '../../base/realms.js';
 
 /** The refusal of an encoder. `RowFormat` makes it the cause of an error that names the key. */
@@ -87,6 +87,26 @@ export function classOf(value: object): string {
 }
 
 const tagOf = (value: object): string => Object.prototype.toString.call(value).slice(8, -1);
+
+/** Works like `JSON.stringify`, whose own error does not name the field of a bigint. @throws LostContentError */
+export function stringifyJson(value: unknown): string | undefined {
+  try {
+    return JSON.stringify(value);
+  } catch (error) {
+    if (!isError(error) || !error.message.includes('BigInt')) throw error;
+    // `searchJson` would not end if the value also has a cycle, whereas a replacer stops at the first bigint.
+    const paths = new Map<unknown, readonly string[]>();
+    JSON.stringify(value, function (this: unknown, step, part: unknown) {
+      const path = paths.get(this)?.concat(step) ?? [];
+      if (typeof part === 'bigint' || isBigIntObject(part)) {
+        throw new LostContentError('a bigint', USE_MSGPACK).within(path);
+      }
+      if (typeof part === 'object') paths.set(part, path);
+      return part;
+    });
+    throw error;
+  }
+}
 
 /**
  * Refuses a value of which `JSON.stringify` drops content. That function must have accepted the value, which proves

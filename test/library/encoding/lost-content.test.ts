@@ -129,6 +129,18 @@ it('refuses an object that returns as a primitive only under msgpack with a sche
   expect(lossOf([new Date(0), Buffer.from('a'), error, { toJSON: () => ({}) }], 'msgpack', true)).toBeUndefined();
 });
 
+it('names the field of a bigint under json, and still reports a cycle', () => {
+  const format = BYTE_ROWS.with({ valueEncoding: 'json' });
+  expect(() => format.valueOf({ a: {}, users: [{ id: 1n }] }, 'k')).toThrow(
+    /a bigint in field "users.0.id".*'msgpack'/,
+  );
+  expect(lossOf(1n, 'json')?.path).toEqual([]);
+  expect(lossOf({ id: Object(1n) as object }, 'json')?.path).toEqual(['id']);
+  const cycle: unknown[] = [];
+  cycle.push(cycle, 1n);
+  expect(() => format.valueOf(cycle, 'k')).toThrow('circular');
+});
+
 it('names the key and the field', () => {
   const format = BYTE_ROWS.with({ keyEncoding: 'json', valueEncoding: 'json' });
   expect(() => format.valueOf({ users: [{ roles: new Set([1]) }] }, 'k')).toThrow(
