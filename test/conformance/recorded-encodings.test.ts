@@ -106,6 +106,29 @@ describe.each(FORMS)('the recorded encodings in %s', (name) => {
     expect(await rowsOf(db, 'c', PACKED).get('k')).toBe(2);
   });
 
+  test('let handles that record different parts write in one turn', async ({ db }) => {
+    const parts = [{ keyEncoding: 'utf8' }, { valueEncoding: 'json' }, JSON_ROWS];
+    for (const first of parts.keys()) {
+      const handles = [0, 1, 2, 0, 1, 2].map((i) => rowsOf(db, `c${first}`, parts[(first + i) % 3]!));
+      const last = rowsOf(db, `c${first}`, JSON_ROWS);
+      await Promise.all([...handles.map((rows) => rows.put('k', '1')), last.put('k', 5), handles[0]!.add('k', 2)]);
+      expect([await last.get('k'), await recordOf(db, `c${first}`)]).toEqual([7, JSON_ROWS]);
+    }
+  });
+
+  test('name the cause if a write loses the race against a record that fits its handle', async ({ db, other }) => {
+    const writes = Object.entries(WRITES).filter(([kind]) => ['put', 'add', 'batch'].includes(kind));
+    for (const [kind, write] of writes) {
+      const handles = [rowsOf(db, kind, { valueEncoding: 'json' }), rowsOf(other, kind, JSON_ROWS)];
+      const calls = [db, other].map((one, i) => () => write(handles[i]!, asDb(one)));
+      const failures = (await Promise.all(calls.map(outcomeOf))).filter((outcome) => outcome !== 'done');
+      const message = expect.stringContaining(`has just recorded other encodings for collection "${kind}"`) as string;
+      const failure = { code: 'NOKV_ENCODING', outcome: 'none', retryable: true, message };
+      expect(failures, kind).toMatchObject(name === 'another member' ? [failure] : []);
+      for (const call of calls) await call();
+    }
+  });
+
   test('keep the order of the first writes, which a close waits for', async (form) => {
     const rows = rowsOf(form.db, 'c', JSON_ROWS);
     const writes = [rows.put('a', 1), rows.add('a', 2), rows.put('b', 1), rows.del('b'), rows.put('c', 1)];

@@ -33,7 +33,7 @@ import { EMBEDDED_BACKEND } from './embedded-backend.js';
 import { indexHostOf } from './index-host.js';
 import { lockHostOf } from './lock-host.js';
 import { LoneTransaction } from './lone-transaction.js';
-import { conditionsOf } from './record-store.js';
+import { conditionsOf, namingLostRace } from './record-store.js';
 import { rootHostOf } from './root-host.js';
 import { DecodedIterator } from './row-cursors.js';
 import { ByteTransaction, type Place, DbTransactionView } from './transaction.js';
@@ -79,21 +79,19 @@ export class DbView extends HandleView<ViewedDb, Transaction> implements Place {
       const own = isShared && { ...write, key: Buffer.from(key) };
       if (own !== false) return check.done.then(() => this.write(own));
       const written = writeAtomic(this.rows.parts, type, key, value, options, checkOperations(conditions, 0));
-      return afterCheck(check.done, written);
+      return afterCheck(check.done, namingLostRace([check], written));
     }
     const [put, rest] = asBatch({ type, key, value }, options ?? {});
     const all = [...put, ...conditions];
-    return afterCheck(
-      check.done,
-      isShared ? this.root.mixedBatch(all, new Set(put), rest) : this.rows.batch(all, rest),
-    );
+    const written = isShared ? this.root.mixedBatch(all, new Set(put), rest) : this.rows.batch(all, rest);
+    return afterCheck(check.done, namingLostRace([check], written));
   }
 
   protected batchAfter(
     checks: readonly RunningCheck[],
     write: (conditions: readonly BatchInput[]) => Promise<void>,
   ): Promise<void> {
-    return afterCheck(allDone(checks), write(conditionsOf(checks)));
+    return afterCheck(allDone(checks), namingLostRace(checks, write(conditionsOf(checks))));
   }
 
   protected override loneAttempt(): LoneAttempt {

@@ -1,14 +1,16 @@
 /** Connects the guards of recorded encodings (library/handles/encoding-guards.ts) to an embedded database. */
 
 import type { BatchInput, WriteConditions } from '../../base/arguments/types.js';
+import { ConflictError } from '../../base/errors.js';
 import { IN_METADATA } from '../../base/rows/metadata-key.js';
 import type { Db as EngineDb } from '../../engine/db.js';
-import { collectionNameOf, type RunningCheck } from '../encoding/encoding-record.js';
+import { collectionNameOf, lostRaceError, type RunningCheck } from '../encoding/encoding-record.js';
 import type { Found } from '../handles/backend.js';
 import type { RecordStore, TestedScan } from '../handles/encoding-guards.js';
 import { mustBePlain } from '../indexes/format/layout.js';
 
 export class EmbeddedRecords implements RecordStore {
+  readonly isOrdered = true;
   readonly #db: EngineDb;
   /** The records that are in the write queue and may not be visible yet, by their key as Latin-1 text. */
   readonly #queued = new Map<string, Uint8Array>();
@@ -69,4 +71,16 @@ export function conditionsOf(checks: readonly RunningCheck[]): BatchInput[] {
   return checks.flatMap(({ proposal }) =>
     proposal === undefined ? [] : [{ type: 'put', ifValue: proposal.value, ...proposal, ...IN_METADATA } as const],
   );
+}
+
+/**
+ * Returns the result of a write that has the conditions of `conditionsOf`. A program would take their failure for that
+ * of its own condition, so it gets an error that names the cause.
+ */
+export function namingLostRace<T>(checks: readonly RunningCheck[], written: Promise<T>): Promise<T> {
+  return written.catch((error: unknown) => {
+    const key = error instanceof ConflictError ? error.storedKey : undefined;
+    const isOfRecord = key && checks.some(({ proposal }) => proposal && Buffer.compare(proposal.key, key) === 0);
+    throw isOfRecord === true ? lostRaceError(key) : error;
+  });
 }

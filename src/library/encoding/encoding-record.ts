@@ -21,7 +21,10 @@ export interface EncodingRecord {
 export interface RunningCheck {
   /** Rejects if the call that waits for the check must fail. A rejection needs no handler. */
   readonly done: Promise<void>;
-  /** The record that the check is trying to store, if it knew that record before its first wait. */
+  /**
+   * The record that the check is trying to store, if it knew that record before its first wait. The check of another
+   * handle may extend the value, so a write must read it when the write is sent.
+   */
   readonly proposal: { readonly key: Uint8Array; readonly value: Uint8Array } | undefined;
 }
 
@@ -113,10 +116,20 @@ export function mustHoldTextNumbers({ keyEncoding, valueEncoding }: EncodingReco
   });
 }
 
+/** Returns the error of a write whose proposal has lost against a record that fits its handle too. */
+export function lostRaceError(recordKey: Uint8Array): NokvError {
+  const name = keySpaceNamed(splitCollectionKey(recordKey)?.names.at(-2));
+  return new NokvError('NOKV_ENCODING', `Cannot write: another process has just recorded other encodings for ${name}`, {
+    hint: 'Repeat the write. To avoid this race between first writes, pass the same encodings in all processes',
+    retryable: true,
+  });
+}
+
 /** Returns the name of the innermost collection, or undefined for the root. */
 export const collectionNameOf = (prefix: Uint8Array): string | undefined => splitCollectionKey(prefix)?.names.at(-1);
 
-function keySpaceName(prefix: Uint8Array): string {
-  const name = collectionNameOf(prefix);
+const keySpaceName = (prefix: Uint8Array): string => keySpaceNamed(collectionNameOf(prefix));
+
+function keySpaceNamed(name: string | undefined): string {
   return name === undefined ? 'the database' : `collection "${name}"`;
 }

@@ -8,6 +8,9 @@
  *
  * The record changes only by a compare-and-swap, apart from `replace`. Of two handles that race with different
  * encodings, the loser reads the record again and is refused.
+ *
+ * A member of `multiProcess` sends its first writes behind the swap, with a condition on the proposed record. Its
+ * handles must therefore not race if their encodings fit each other: a later swap extends the pending proposal.
  */
 
 import { andThen, type Awaitable } from '../../base/awaitable.js';
@@ -16,6 +19,7 @@ import { MIB } from '../../base/limits.js';
 import { COLLECTIONS_MARK } from '../../base/rows/collection-key.js';
 import { BYTE_ROWS } from '../encoding/call-options.js';
 import {
+  conflictingFields,
   decodeRecord,
   encodeRecord,
   type EncodingRecord,
@@ -55,6 +59,8 @@ export interface TestedScan {
 export interface RecordStore {
   /** True if the database is closed. The call that has asked for a check then reports that itself. */
   readonly isClosed: boolean;
+  /** True if swaps and writes take effect in the order of their calls. */
+  readonly isOrdered?: boolean;
   read(key: Uint8Array): Awaitable<Found>;
   /**
    * Stores a record if the stored one is still `expected`, and otherwise rejects with a ConflictError. A store that
@@ -72,9 +78,17 @@ export interface RecordStore {
   refuseIfClosing?(): Promise<never> | undefined;
 }
 
+/** The record that a key space will have when its pending swaps have succeeded. Their checks share this object. */
+interface Proposal {
+  readonly key: Uint8Array;
+  value: Uint8Array;
+}
+
 /** The guards of one database or client. */
 export class EncodingGuards {
   readonly store: RecordStore;
+  /** The pending proposals of an ordered store, by the prefix of their key space as Latin-1 text. */
+  readonly proposals = new Map<string, Proposal>();
   /** The guards of each key space, by its prefix as Latin-1 text. */
   readonly #guards = new Map<string, Guard[]>();
 
@@ -211,16 +225,32 @@ class Guard implements FormatGuard {
 
   #record(key: Uint8Array, stored: Found, record: EncodingRecord): Awaitable<void> {
     const guards = this.#guards;
-    const { keyEncoding = record.keyEncoding, valueEncoding = record.valueEncoding } = this.wanted;
+    const { prefix, wanted } = this;
+    const id = idOf(prefix);
+    const pending = guards.proposals.get(id);
+    const proposed = pending && decodeRecord(pending.value, prefix);
+    const extended = proposed && conflictingFields(proposed, wanted).length === 0 ? pending : undefined;
+    const base = (extended && proposed) ?? record;
+    const { keyEncoding = base.keyEncoding, valueEncoding = base.valueEncoding } = wanted;
     const value = encodeRecord({ keyEncoding, valueEncoding });
-    this.#proposal = { key, value };
     const succeed = (): void => {
-      guards.reset(this.prefix);
+      guards.reset(prefix);
       this.pass(true, true);
     };
-    const swapped = guards.store.swap(key, value, stored, () => guards.reset(this.prefix));
+    const swapped = guards.store.swap(key, value, extended?.value ?? stored, () => guards.reset(prefix));
     if (!(swapped instanceof Promise)) return succeed();
-    return swapped.then(succeed, (error: unknown) => {
+    const proposal = (this.#proposal = Object.assign(extended ?? { key }, { value }));
+    if (pending === undefined && guards.store.isOrdered === true) guards.proposals.set(id, proposal);
+    const withdraw = (): void => {
+      if (guards.proposals.get(id) === proposal) guards.proposals.delete(id);
+    };
+    const end = (): void => {
+      if (proposal.value === value) withdraw();
+      succeed();
+    };
+    return swapped.then(end, (error: unknown) => {
+      // The swaps that extend this one fail too, so the next attempt must not extend them.
+      withdraw();
       if (!(error instanceof ConflictError)) throw error;
       return this.#run(true);
     });
