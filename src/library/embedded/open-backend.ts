@@ -1,7 +1,8 @@
 /** Opens the backend of a database, on disk or in memory. */
 
 import type { Env, Fs } from '../../base/env.js';
-import { LockedError, refineHint } from '../../base/errors.js';
+import { LockedError, NokvError, refineHint } from '../../base/errors.js';
+import { settledPath } from '../../engine/files/settled-path.js';
 import type { OpenOptions } from '../../engine/options.js';
 import { openFor } from '../../engine/recovery/recovery.js';
 import { BackendDb } from './backend-db.js';
@@ -10,6 +11,9 @@ import { BackendDb } from './backend-db.js';
 const EMPTY_SEGMENTS_MAX = 8;
 
 const MEMORY = ':memory:';
+
+/** The standalone server of Next.js changes to this directory, so its relative paths lead there. */
+const NEXT_OUTPUT = /(?:^|[\\/])\.next[\\/]standalone(?:[\\/]|$)/;
 
 const ALREADY_OPEN =
   'This process has the database open already. Reuse or close it; if a development server loads your module twice, ' +
@@ -32,10 +36,21 @@ export function isInMemory(fs: Fs, workdir: string): boolean {
 
 /** @throws the errors of `open` */
 export async function openBackend(given: Env, workdir: string, options: OpenOptions): Promise<BackendDb> {
-  if (!isInMemory(given.fs, workdir)) return openIn(given, workdir, options);
+  if (!isInMemory(given.fs, workdir)) {
+    if (options.readOnly !== true) mustSurviveBuild(settledPath(given.fs, workdir));
+    return openIn(given, workdir, options);
+  }
   const { inMemory } = await import('./memory-env.js');
   // Nothing in memory survives, so a sync would only slow the writes down.
   return openIn(inMemory(given, workdir), workdir, { ...options, durability: options.durability ?? 'os' });
+}
+
+function mustSurviveBuild(workdir: string): void {
+  if (!NEXT_OUTPUT.test(workdir)) return;
+  throw new NokvError('NOKV_INVALID', `Cannot open ${workdir}: the next build of Next.js deletes that directory`, {
+    details: { workdir },
+    hint: 'Pass an absolute path outside the project. If the directory holds a database, move it there first',
+  });
 }
 
 async function openIn(env: Env, workdir: string, options: OpenOptions): Promise<BackendDb> {
