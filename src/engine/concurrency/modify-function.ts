@@ -1,7 +1,8 @@
 /**
  * Calls the user's function of `modify`, and refuses a result that is not meant as the new value. The arrow function
  * `(ticket) => ticket.done = true` returns `true`, and `(queue) => queue.jobs.pop()` returns a job. Either would
- * replace the whole row.
+ * replace the whole row. A part of the row is refused even if the function has changed nothing, because
+ * `(user) => user.prefs ??= {}` changes only some rows, and would destroy all others.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -19,12 +20,11 @@ export function whenResolved(value: unknown, next: (value: unknown) => unknown):
 const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null;
 
 /**
- * Calls `fn` once, and returns its result, as a promise if `fn` returns one. `decode` returns a new copy of the stored
- * value.
+ * Calls `fn` once, and returns its result, as a promise if `fn` returns one. `argument` is a new copy of the
+ * stored value.
  * @throws TypeError, and whatever `fn` throws
  */
-export function resultOf(fn: Modifier, decode: () => unknown): unknown {
-  const argument = decode();
+export function resultOf(fn: Modifier, argument: unknown): unknown {
   // The parts are listed before the call, because the function may remove the one that it returns.
   const parts = isObject(argument) ? partsOf(argument) : undefined;
   const elements = Array.isArray(argument) ? (argument as unknown[]).slice() : undefined;
@@ -38,14 +38,13 @@ export function resultOf(fn: Modifier, decode: () => unknown): unknown {
       if (typeof result === 'string' && ArrayBuffer.isView(argument)) return result;
       throw notTheRow(`returned ${result === null ? 'null' : `a ${typeof result}`} in place of an object`);
     }
-    // A result that has become a part during the call proves a change, even if it equals the part that it has replaced.
-    const isNewPart = !parts.has(result) && partsOf(argument as object).has(result);
-    // `splice` returns the parts that it has removed in a new array.
-    const isOldPart = parts.has(result) || (Array.isArray(result) && !Array.isArray(argument));
     const isRemoved = elements && Array.isArray(result) && isSpliced(elements, argument as unknown[], result);
-    if (isNewPart || isRemoved === true || (isOldPart && !isDeepStrictEqual(argument, decode()))) {
-      throw notTheRow('changed its argument in place, but returned a part of it');
+    // The function may also have added the part that it returns.
+    if (parts.has(result) || isRemoved === true || partsOf(argument as object).has(result)) {
+      throw notTheRow('returned a part of its argument');
     }
+    // `splice`, `filter` and `map` of a field return new arrays.
+    if (elements === undefined && Array.isArray(result)) throw notTheRow('returned an array in place of an object');
     return result;
   });
 }

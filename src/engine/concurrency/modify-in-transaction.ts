@@ -120,10 +120,7 @@ export function modifyInTransaction<X>(
   };
   const change = ({ value, expiresAt }: RowEntry, seen: unknown): unknown =>
     whenResolved(
-      resultOf(
-        (argument) => row.strayWrites.run(caller, fn, argument),
-        () => row.decode(value),
-      ),
+      resultOf((argument) => row.strayWrites.run(caller, fn, argument), row.decode(value)),
       (result) => {
         if (ownWrite() !== seen) {
           throw typeError(

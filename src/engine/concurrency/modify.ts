@@ -96,10 +96,7 @@ export function modifyRow<X>(
     const entry = await row.read(transaction);
     if (entry === undefined) return undefined;
     const caller = { isOpen: true, refusal: undefined as Caller['refusal'] };
-    const returned = resultOf(
-      (value) => row.strayWrites.run(caller, fn, value),
-      () => row.decode(entry.value),
-    );
+    const returned = resultOf((value) => row.strayWrites.run(caller, fn, value), row.decode(entry.value));
     // A function that waits needs the timeout and the snapshot of a real transaction.
     if (returned instanceof Promise) lone?.promote();
     const result: unknown = await returned;

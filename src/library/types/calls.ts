@@ -250,8 +250,8 @@ export interface HandleCalls<K, V, T extends Timing, Txn, R extends Streams = Re
    * console.log(await db.modify('ticket:2', (ticket) => ticket)); // undefined
    * ```
    * @throws NOKV_INVALID if `fn` returns undefined, or a value that cannot be encoded. Nothing was written.
-   * @throws NOKV_INVALID if `fn` returns a primitive in place of an object, or a part of an object that it has
-   * changed. Nothing was written.
+   * @throws NOKV_INVALID if `fn` returns a primitive or an array in place of an object, or a part of its argument.
+   * Nothing was written.
    * @throws the errors of `get` and `transaction`
    */
   modify<KE extends Asked = undefined, VE extends Asked = undefined>(

@@ -350,8 +350,8 @@ export interface BufferedModify<K, V, T extends Exclude<Timing, 'sync'>> {
    * });
    * console.log((await db.get('product:tea')).stock); // 99
    * ```
-   * @throws NOKV_INVALID if `fn` returns undefined, a primitive in place of an object, or a part of an object that it
-   * has changed.
+   * @throws NOKV_INVALID if `fn` returns undefined, a primitive or an array in place of an object, or a part of its
+   * argument.
    * @throws NOKV_INVALID if the transaction writes the row while `fn` runs, or calls `rollbackTo` before the call ends.
    * @throws the errors of `get` and `put`, and whatever `fn` throws
    */

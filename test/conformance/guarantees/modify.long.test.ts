@@ -55,6 +55,7 @@ guarantee('modify refuses a primitive for an object, and a part of an object tha
     (row) => (row.done = false),
     (row) => (row.sub.done = true),
     (row) => (row.tags = ['new']),
+    (row) => row.sub,
     (row) => Promise.resolve().then(() => (row.sub.done = true)),
     function (ticket) {
       return (ticket.done = false);
@@ -71,14 +72,14 @@ guarantee('modify refuses a primitive for an object, and a part of an object tha
     ...ticket,
     n: 2,
   });
-  const unwrap = vi.fn((row: Row) => (row as Ticket).sub as never);
+  const unwrap = vi.fn((row: Row) => ({ ...(row as Ticket).sub }) as never);
   expect([await rows.modify('a', unwrap), unwrap.mock.calls.length]).toEqual([ticket.sub, 1]);
   await rows.put('a', ticket);
   const migrate = (row: Row) => {
     (row as Ticket).sub.done = 2;
     return (row as Ticket).sub as never;
   };
-  await expect(rows.modify('a', migrate)).rejects.toThrow('returned a part of it');
+  await expect(rows.modify('a', migrate)).rejects.toThrow('returned a part of its argument');
   expect(await rows.get('a')).toEqual(ticket);
 });
 
