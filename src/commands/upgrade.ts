@@ -14,7 +14,7 @@ interface Report {
 export default class Upgrade extends BaseCommand<typeof Upgrade> {
   static override summary = 'Upgrade the workdir of a database, or of a stopped store or PD member.';
   static override description =
-    'Raises the disk format, as every open for writing does. That rewrites only the manifest; `nokv compact --rewrite` ' +
+    'Raises the disk format, as every open for writing does. That rewrites none of the rows; `nokv compact --rewrite` ' +
     'then compresses the existing data.\n\n' +
     'In the workdir of a store or PD member, the command also raises a cluster version that is too low for this release. ' +
     'Stop all nodes of the cluster first, and run it for each of them. See docs/operations/upgrading.md.\n\n' +

@@ -102,6 +102,9 @@ describe('the reference workload', () => {
     const run = await runReference({ durability: 'os', platform: 'Linux' }, 0, () => undefined);
     expect(run.operations.length).toBeGreaterThan(OPERATIONS_MIN);
     expect(count(run, 'create', '.wal')).toBeGreaterThan(8);
+    const isExtension = ({ op, path, offset, bytes }: MemOperation) =>
+      op === 'write' && path.endsWith('.wal') && (offset + bytes) % 4096 === 0;
+    expect(run.operations.filter(isExtension)).not.toEqual([]);
     expect(count(run, 'create', '.sst')).toBeGreaterThan(8);
     expect(count(run, 'create', 'bucket-000')).toBeGreaterThan(3);
     expect(count(run, 'create', 'bucket-001')).toBeGreaterThan(0);

@@ -1,7 +1,8 @@
 /**
  * Workloads for the simulated disk. A step is plain data; `runSteps` runs them on a history. The reference
- * workload passes through everything that changes files: rotation of logs and value logs, flush, compaction,
- * value-log collection, manifest rewrite, range deletes, close and reopen; shortly, or over and over.
+ * workload passes through everything that changes files: extension and rotation of logs, rotation of value logs,
+ * flush, compaction, value-log collection, manifest rewrite, range deletes, close and reopen; shortly, or over and
+ * over.
  */
 
 import { NokvError } from '../../src/base/errors.js';
@@ -122,6 +123,8 @@ export function referenceSteps(durability: Durability, rounds = ROUNDS_SHORT): S
     add(write('disk', [put('a3', 10)]));
     add(write(durability, [range('a2', 'a4'), put('a4', 5)]));
     if (round > 0) add({ step: 'flush' });
+    // So many small syncs extend the log with filler. The later writes overwrite it, and then pass its end.
+    for (let i = 0; round === 2 && i < 22; i++) add(write('disk', [put(`a${i % 5}`, i === 20 ? 700 : 150)]));
     add(write(durability, [put('v3', 20_000)], [put('v1', 500)], [put('a5', 0)]));
     add(...sync, write(durability, [del('v2')], [range('c', 'd')]));
     if (round === 1) add({ step: 'reopen' });

@@ -5,7 +5,7 @@
 
 import { viewOf } from '../../src/base/bytes/codec.js';
 import { crc32 } from '../../src/base/bytes/crc32.js';
-import { FORMAT_VERSION } from '../../src/base/record-log/format-version.js';
+import { FORMAT_VERSION, FORMAT_EXTENDED } from '../../src/base/record-log/format-version.js';
 import { LOG_HEADER_BYTES, RECORD_HEADER_BYTES } from '../../src/base/record-log/record-log.js';
 import { EXTERNAL_FORMAT_VERSION, FOOTER_BYTES } from '../../src/engine/sst/format.js';
 import { VALUE_LOG_FORMAT_COMPRESSED } from '../../src/engine/vlog/format.js';
@@ -223,7 +223,7 @@ const CASES: readonly DamageCase[] = [
   {
     name: 'log: newer format version',
     endings: EVERY,
-    harm: newerVersion('wal', FORMAT_VERSION + 1),
+    harm: newerVersion('wal', FORMAT_EXTENDED + 1),
   },
 
   // The manifest and CURRENT.

@@ -1,7 +1,8 @@
 /**
  * Distinguishes lost writes from corruption in an append-only file. A write that never reached the disk leaves zeros
  * from the previous end of the data to the end of a block, or to the end of the file. A corrupt record that
- * legitimately contains such a run of zeros cannot be distinguished from a lost write.
+ * legitimately contains such a run of zeros cannot be distinguished from a lost write. In an extended log
+ * (extension.ts), a lost write leaves filler in place of those zeros.
  */
 
 import type { Fs } from '../env.js';
@@ -9,7 +10,10 @@ import type { Fs } from '../env.js';
 /** The smallest piece that a disk or a file system writes. */
 export const BLOCK_BYTES = 512;
 /** A shorter run of zeros at the end of a file is not evidence of a lost write. */
-const TAIL_BYTES = 8;
+export const TAIL_BYTES = 8;
+
+/** The byte with which a log is extended. */
+export const FILLER = 0xe5; // on disk, frozen
 
 /** A part of a file in memory. */
 export interface FilePart {
@@ -20,22 +24,24 @@ export interface FilePart {
   readonly limit: number;
   /** True if the file ends at `limit`. */
   readonly isEnd: boolean;
+  /** True if filler counts like zeros. */
+  readonly mayBeExtended?: boolean | undefined;
 }
 
 /** Returns true if `part.bytes[start, end)` shows signs of a lost write. */
 export function hasLoss(part: FilePart, start: number, end: number): boolean {
-  const { bytes, origin, limit, isEnd } = part;
+  const { origin, limit, isEnd } = part;
   let from = start;
   while (from < end) {
     const blockEnd = Math.min(from + BLOCK_BYTES - ((origin + from) % BLOCK_BYTES), limit);
-    if (isZero(bytes, from, blockEnd)) return true;
+    if (isBlank(part, from, blockEnd)) return true;
     from = blockEnd;
   }
   // The disk may have kept the block as it was after a short write. No other record begins behind the range then.
   const lastEnd = Math.min(end + BLOCK_BYTES - 1 - ((origin + end - 1) % BLOCK_BYTES), limit);
-  if (lastEnd - end >= TAIL_BYTES && isZero(bytes, end - 1, lastEnd)) return true;
+  if (lastEnd - end >= TAIL_BYTES && isBlank(part, end - 1, lastEnd)) return true;
   // The last block may have been written in part.
-  return isEnd && isZero(bytes, Math.max(start, Math.min(end - 1, limit - TAIL_BYTES)), limit);
+  return isEnd && isBlank(part, Math.max(start, Math.min(end - 1, limit - TAIL_BYTES)), limit);
 }
 
 /**
@@ -60,7 +66,8 @@ export function storedPart(fs: LogFs, path: string, part: FilePart, start: numbe
   }
 }
 
-function isZero(bytes: Uint8Array, start: number, end: number): boolean {
-  for (let i = start; i < end; i++) if (bytes[i] !== 0) return false;
+function isBlank({ bytes, mayBeExtended }: FilePart, start: number, end: number): boolean {
+  const other = mayBeExtended === true ? FILLER : 0;
+  for (let i = start; i < end; i++) if (bytes[i] !== 0 && bytes[i] !== other) return false;
   return true;
 }

@@ -58,6 +58,8 @@ export interface TailContext {
    * bit rot.
    */
   readonly isStrict?: boolean;
+  /** True if a lost write may have left filler (extension.ts). */
+  readonly mayBeExtended?: boolean;
 }
 
 export interface Tail {
@@ -103,11 +105,11 @@ function judgeBad(scanner: RecordScanner, context: TailContext): void {
 }
 
 /** Returns true if the bad record that stopped the scan shows signs of lost blocks. */
-function isBadByLoss(scanner: RecordScanner, { fs, file }: TailContext): boolean {
+function isBadByLoss(scanner: RecordScanner, { fs, file, mayBeExtended }: TailContext): boolean {
   const { bytes, view, end: at, chain, tag, limit } = scanner;
   // A lost write leaves what the block held before, which is a trailer if the record was written over one.
   if (hasSyncTrailer(scanner, at)) return true;
-  const stored = storedPart(fs, file, { bytes, origin: 0, limit, isEnd: true }, at);
+  const stored = storedPart(fs, file, { bytes, origin: 0, limit, isEnd: true, mayBeExtended }, at);
   const restOfBlock = BLOCK_BYTES - ((stored.origin + at) % BLOCK_BYTES);
   if (hasSyncTrailer({ ...stored, tag }, at, Math.min(restOfBlock, SYNC_TRAILER_BYTES))) return true;
   const payloadStart = at + RECORD_HEADER_BYTES;

@@ -10,7 +10,8 @@
  * only `repeat` writes.
  *
  * Invariants: syncedBytes <= bytes; bytes is the offset after the last complete record, and `chain` is that record's
- * headerCrc (initially the checksum of the file header). Only a sync trailer (sync-trailer.ts) may lie after `bytes`.
+ * headerCrc (initially the checksum of the file header). Only a sync trailer (sync-trailer.ts) and filler
+ * (extension.ts) may lie after `bytes`.
  */
 
 import { assert } from '../assert.js';
@@ -20,6 +21,7 @@ import { crc32 } from '../bytes/crc32.js';
 import type { Fs, FsFile } from '../env.js';
 import { ClosedError, IoError, NokvError, type Outcome, ReadOnlyError } from '../errors.js';
 import { writeWhole } from '../files/write-whole.js';
+import { type Extender, writeFiller } from './extension.js';
 import { recordHeaderCrc } from './record-log-crc.js';
 import {
   encodeLogHeader,
@@ -102,7 +104,13 @@ export class RecordLogWriter {
   /** What the file holds after the last record. 'partial' is any part of a trailer whose write has failed. */
   #trailer: 'none' | 'partial' | 'whole' = 'none';
   #takesTrailers = true;
+  /** Undefined if the file is not, or no longer, to be extended. */
+  #extender: Extender | undefined;
+  /** The length to which the file has been extended, or 0. Records may have passed it since. */
+  #extendedTo = 0;
   #isProvenToLastRecord = false;
+  /** The length that `syncAhead` has made durable, but that no record may declare synced yet. */
+  #aheadBytes = 0;
   /** The number of truncations of trailers and failed records, and how many of them are synced. */
   #cuts = 0;
   #cutsSynced = 0;
@@ -112,9 +120,11 @@ export class RecordLogWriter {
   /** The error of the write that has spent the file. */
   #spentBy: unknown = undefined;
 
-  constructor(log: LogFile) {
+  /** `extender` requires a file of FORMAT_EXTENDED. */
+  constructor(log: LogFile, extender?: Extender) {
     assert(log.syncedBytes <= log.bytes, 'record log: synced part within the file');
     this.#file = log.file;
+    this.#extender = extender;
     this.#fileNumber = log.fileNumber;
     this.#checksumType = log.checksumType;
     this.#tagBits = (tagOf(log.headerChain) << 8) >>> 0;
@@ -165,8 +175,8 @@ export class RecordLogWriter {
   }
 
   /** True if the file may be longer than `bytes`. */
-  get hasTrailer(): boolean {
-    return this.#trailer !== 'none';
+  get needsTrim(): boolean {
+    return this.#trailer !== 'none' || this.#extendedTo > this.#bytes;
   }
 
   /** The failure that latched the writer. */
@@ -262,31 +272,58 @@ export class RecordLogWriter {
   }
 
   /**
-   * Truncates the trailer and writes no further one, so that the next sync makes the length final. On failure,
-   * `hasTrailer` stays true.
+   * Truncates the trailer and the filler, and writes neither again, so that the next sync makes the length final. On
+   * failure, `needsTrim` stays true.
    */
-  removeTrailer(): void {
+  trim(): void {
     this.#takesTrailers = false;
-    if (!this.hasTrailer || this.#failure !== undefined || this.#isClosed) return;
+    this.#extender = undefined;
+    if (!this.needsTrim || this.#failure !== undefined || this.#isClosed) return;
     try {
       this.#file.truncate(this.#bytes);
       this.#trailer = 'none';
+      this.#extendedTo = 0;
       this.#cuts++;
     } catch (error) {
       if (!(error instanceof NokvError)) throw error;
     }
   }
 
+  get #trailerEnd(): number {
+    return this.#bytes + (this.#trailer === 'none' ? 0 : SYNC_TRAILER_BYTES);
+  }
+
+  /**
+   * Extends the file if that makes the following syncs faster. The next sync makes the extension durable. After a
+   * failure, such as on a full disk, records overwrite whatever filler was written, and are then appended.
+   */
+  #extend(): void {
+    const syncBytes = this.#bytes - Math.max(this.#syncedBytes, this.#aheadBytes);
+    const length = this.#extender?.lengthBeforeSync(this.#bytes, syncBytes, this.#extendedTo);
+    if (length === undefined) return;
+    const start = Math.max(this.#extendedTo, this.#trailerEnd);
+    this.#extendedTo = length;
+    try {
+      writeFiller(this.#file, start, length);
+    } catch (error) {
+      if (!(error instanceof NokvError)) throw error;
+      this.#extender = undefined;
+    }
+  }
+
   /** Truncates a failed write, and returns the error to throw. */
   #cutBack(error: unknown): unknown {
     if (this.#file.stored !== undefined) this.#spentBy = error;
+    // The disk may be full, and then has no room for filler.
+    this.#extender = undefined;
     try {
       // A write that left no byte needs no sync, which on a full disk would be slow and might fail.
-      const sizeBefore = this.#bytes + (this.hasTrailer ? SYNC_TRAILER_BYTES : 0);
-      const hasLeftBytes = this.#file.size() > sizeBefore;
+      // The length of an extended file does not show that, so it counts as having such bytes.
+      const hasLeftBytes = this.#file.size() > this.#trailerEnd;
       this.#file.truncate(this.#bytes);
+      this.#extendedTo = 0;
       if (hasLeftBytes) this.#cuts++;
-      if (this.hasTrailer) {
+      if (this.#trailer !== 'none') {
         this.#trailer = 'partial';
         this.writeTrailer();
       }
@@ -325,6 +362,24 @@ export class RecordLogWriter {
     const chain = mark?.chain ?? this.#chain;
     const cuts = this.#cuts;
     if (this.#syncedBytes >= bytes && !this.hasUnsyncedCut) return;
+    if (this.#aheadBytes < bytes || this.hasUnsyncedCut) await this.#syncFile();
+    this.#setSynced(bytes, chain, cuts);
+  }
+
+  /**
+   * Syncs the file without advancing `syncedBytes`, so that it may run beside the sync of the values that its records
+   * point to. A later `sync` of these records needs no system call. @throws the errors of `sync`
+   */
+  async syncAhead(): Promise<void> {
+    if (this.#failure !== undefined || this.#isClosed) throw this.#refusal('sync');
+    const bytes = this.#bytes;
+    if (bytes <= Math.max(this.#syncedBytes, this.#aheadBytes)) return;
+    await this.#syncFile();
+    this.#aheadBytes = Math.max(this.#aheadBytes, bytes);
+  }
+
+  async #syncFile(): Promise<void> {
+    this.#extend();
     this.#syncsRunning++;
     try {
       await this.#file.sync();
@@ -334,10 +389,9 @@ export class RecordLogWriter {
       this.#syncsRunning--;
       if (this.#isClosed && this.#syncsRunning === 0) this.#file.close();
     }
-    this.#setSynced(bytes, chain, cuts);
   }
 
-  /** The same, blocking the thread. */
+  /** Like `sync`, but blocks the thread. */
   syncBlocking(): void {
     if (this.#failure !== undefined || this.#isClosed) throw this.#refusal('sync');
     if (this.isSynced) return;

@@ -36,7 +36,7 @@ import { CHECKSUM_CRC32, crc32 } from '../bytes/crc32.js';
 import { keyError } from '../encryption-keys/key-errors.js';
 import { CorruptionError, FormatError } from '../errors.js';
 import { FILE_NUMBER_MAX } from '../limits.js';
-import { FORMAT_ENCRYPTED, FORMAT_VERSION, FORMAT_VERSION_MIN } from './format-version.js';
+import { FORMAT_ENCRYPTED, FORMAT_VERSION, FORMAT_VERSION_MIN, FORMAT_EXTENDED } from './format-version.js';
 import { recordHeaderCrc } from './record-log-crc.js';
 
 export const LOG_HEADER_BYTES = 128; // on disk, frozen in every format version
@@ -136,12 +136,9 @@ export function decodeLogHeader(bytes: Uint8Array, length: number, magic: LogMag
   if (fault !== undefined) throw new CorruptionError(fault, { file, offset: 0 });
   const found = view.getUint16(8, true);
   if (found === FORMAT_ENCRYPTED) throw keyError(file, 'encryptionKey', 'key-missing');
-  if (found > FORMAT_VERSION) {
-    throw new FormatError(`Cannot read ${file}: its format is newer than this build`, {
-      file,
-      found,
-      supported: FORMAT_VERSION,
-    });
+  const supported = magic === MAGIC_WAL ? FORMAT_EXTENDED : FORMAT_VERSION;
+  if (found > supported) {
+    throw new FormatError(`Cannot read ${file}: its format is newer than this build`, { file, found, supported });
   }
   const fieldFault = headerFieldFault(bytes, view);
   if (fieldFault !== undefined) throw new CorruptionError(fieldFault, { file, offset: 0 });

@@ -49,6 +49,11 @@ export interface CoreParts {
   readonly retention?: LoadedRetention;
   /** The tables that have bypassed the WAL, according to the manifest. Undefined for a read-only database. */
   readonly unloggedTables?: readonly UnloggedTable[];
+  /**
+   * True if WAL segments may be extended. Release 0.10.0 cannot read those, so this is not set where one of
+   * its members or stores may open the workdir.
+   */
+  readonly extendsLogs?: boolean;
   /** Set for a read-only database, which uses it to catch up with the process that writes. */
   readonly tailer?: Tailer;
 }
@@ -185,7 +190,11 @@ export class Core {
 
   /** Takes over the replayed segments and starts a fresh log. @throws IoError */
   static async open(parts: CoreParts, replayed: readonly ReplayedSegment[]): Promise<Core> {
-    const next = new NextSegment(parts.env, parts.tree);
+    const next = new NextSegment(
+      parts.env,
+      parts.tree,
+      parts.extendsLogs === true ? parts.options.memtableBytes : undefined,
+    );
     let core: Core | undefined;
     try {
       // The manifest is still spent if the disk was too full for a new one.
@@ -284,28 +293,44 @@ export class Core {
   }
 
   /** Returns the current end position of each WAL segment that may hold unsynced records. */
-  logMarks(): LogPosition[] {
+  #logMarks(): LogPosition[] {
     return this.#unsyncedLogs.map((wal) => wal.position);
+  }
+
+  /**
+   * Syncs all records that have been written so far, and the values that they point to. The value log and the active
+   * segment are synced side by side, but the records are declared synced only after both syncs have ended.
+   * @throws IoError, ReadOnlyError
+   */
+  async syncLogs(): Promise<void> {
+    // Records written from here on may point to values that this sync of the value log does not reach.
+    const marks = this.#logMarks();
+    const hasValues = !this.valueLog.isSynced;
+    const values = this.valueLog.sync();
+    await (hasValues ? Promise.all([values, this.#unsyncedLogs.at(-1)?.syncAhead()]) : values);
+    await this.#syncUpTo(marks, !hasValues);
   }
 
   /**
    * Syncs the WAL up to `marks`, oldest segment first, along with the manifest edits that name WAL and value-log
    * segments. The caller takes the marks before it syncs the value log. A record after a mark may point to an unsynced
-   * value, so it must not be reported as synced. @throws IoError, ReadOnlyError
+   * value, and must then not be reported as synced. `mayPass` allows the sync to include other such records. It is
+   * false after a sync ahead, which has reached only the marks, so that they would cost a second sync.
+   * @throws IoError, ReadOnlyError
    */
-  async syncLogs(marks: readonly LogPosition[]): Promise<void> {
+  async #syncUpTo(marks: readonly LogPosition[], mayPass: boolean): Promise<void> {
     // Sync the manifest first. After the WAL sync, new records may declare the records before the marks durable, and
     // the value-log segments that those point to must be in the manifest by then.
     await this.tree.syncNames();
     // If no record after the marks depends on an unsynced value or manifest edit, include those records too and save
     // them a sync.
-    const all = this.valueLog.isSynced && this.tree.hasSyncedNames ? this.logMarks() : marks;
+    const all = mayPass && this.valueLog.isSynced && this.tree.hasSyncedNames ? this.#logMarks() : marks;
     for (const wal of [...this.#unsyncedLogs]) {
       const mark = all.find(({ fileNumber }) => fileNumber === wal.fileNumber);
       // The segment was flushed while an older one was being synced. Its entries are durable in a table, and its file
       // is closed.
       if (mark === undefined || !this.#unsyncedLogs.includes(wal)) continue;
-      if (wal !== this.#unsyncedLogs.at(-1)) wal.removeTrailer();
+      if (wal !== this.#unsyncedLogs.at(-1)) wal.trim();
       await wal.sync(mark);
       // A segment that was active when its sync began may have received more records, and been sealed, in the meantime.
       if (wal === this.#unsyncedLogs.at(-1) || !wal.canSeal) continue;
@@ -413,13 +438,13 @@ export class Core {
   async #closeClean(lastSeq: number): Promise<void> {
     this.valueLog.flush();
     this.valueLog.seal();
-    for (const wal of this.#unsyncedLogs) wal.removeTrailer();
-    const marks = this.logMarks();
+    for (const wal of this.#unsyncedLogs) wal.trim();
+    const marks = this.#logMarks();
     await this.valueLog.sync();
     if (this.#dropping !== undefined) await this.#dropping;
-    await this.syncLogs(marks);
+    await this.#syncUpTo(marks, true);
     await this.tree.remover.sync();
-    // The next open seals a segment whose trailer could not be removed.
+    // The next open seals a segment that could not be trimmed.
     const seals = this.#unsyncedLogs.filter((wal) => wal.canSeal).map((wal) => wal.seal());
     try {
       await this.tree.apply({

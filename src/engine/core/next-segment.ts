@@ -22,6 +22,7 @@ interface Prepared {
 export class NextSegment {
   readonly #env: Env;
   readonly #tree: Tree;
+  readonly #extendsUpTo: number | undefined;
   #prepared: Prepared | undefined = undefined;
   /**
    * True if `prepare` has been called since the last `take`. A failed preparation is not repeated for the same
@@ -31,7 +32,9 @@ export class NextSegment {
   /** Resolves when the syncs of all preparations are over. Never rejects. */
   #syncing: Promise<void> = Promise.resolve();
 
-  constructor(env: Env, tree: Tree) {
+  /** @see WalWriter.create for `extendsUpTo` */
+  constructor(env: Env, tree: Tree, extendsUpTo?: number) {
+    this.#extendsUpTo = extendsUpTo;
     this.#env = env;
     this.#tree = tree;
   }
@@ -89,10 +92,8 @@ export class NextSegment {
   #create(): WalWriter {
     const [env, tree] = [this.#env, this.#tree];
     const fileNumber = tree.nextFileNumber();
-    return WalWriter.create(env.fs, env.fs.join(tree.workdir, walName(fileNumber)), {
-      ...manifestInit(env, fileNumber),
-      continues: tree.manifest.syncedPosition(),
-    });
+    const header = { ...manifestInit(env, fileNumber), continues: tree.manifest.syncedPosition() };
+    return WalWriter.create(env.fs, env.fs.join(tree.workdir, walName(fileNumber)), header, this.#extendsUpTo);
   }
 
   /** The two syncs may end in either order, because nothing refers to the segment before both have succeeded. */

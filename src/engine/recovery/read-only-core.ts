@@ -362,8 +362,9 @@ class WorkdirTailer implements Tailer {
       this.#fs.pin(path);
       const known = this.#logs.get(fileNumber);
       const file = this.#fs.pinned(path);
-      if (known?.bytes !== file?.size() || known === undefined || file === undefined) stale.add(fileNumber);
-      else if (!known.isIn(file)) stale.add(fileNumber);
+      if (known === undefined || file === undefined || known.hasChanged(file) || !known.isIn(file)) {
+        stale.add(fileNumber);
+      }
     }
     const open = this.#tree?.current.version;
     const openTables = new Set(open?.levels.flat().map((meta) => meta.fileNumber));
@@ -506,10 +507,19 @@ class WorkdirTailer implements Tailer {
   }
 
   #haveLogsGrown(): boolean {
-    for (const [fileNumber, { bytes }] of this.#logs) {
-      if (this.#fs.stat(this.#walPath(fileNumber))?.bytes !== bytes) return true;
-    }
+    for (const [fileNumber, log] of this.#logs) if (this.#hasGrown(log, this.#walPath(fileNumber))) return true;
     return false;
+  }
+
+  #hasGrown(log: TailedLog, path: string): boolean {
+    if (!log.mayBeExtended) return !log.hasSize(this.#fs.stat(path)?.bytes);
+    if (!this.#fs.pin(path)) return true;
+    const file = this.#fs.open(path, 'read');
+    try {
+      return log.hasChanged(file);
+    } finally {
+      file.close();
+    }
   }
 
   #stampNow(): string {

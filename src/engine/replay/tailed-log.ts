@@ -8,6 +8,7 @@
 
 import { readU32 } from '../../base/bytes/codec.js';
 import type { Fs, FsFile } from '../../base/env.js';
+import { endsAt, firstReadEnd, mayBeExtended, readToEnd, writtenBytes } from '../../base/record-log/extension.js';
 import { crashOf } from '../../base/record-log/record-log-tail.js';
 import { type LogHeader, type RecordScanner, scanRecordsFrom } from '../../base/record-log/record-log.js';
 import { hasSyncTrailer } from '../../base/record-log/sync-trailer.js';
@@ -15,6 +16,7 @@ import { entryKeyLength, entryKeyStart, entryKind, entrySeq, entryValueStart, KI
 import type { LoggedMemtable } from '../memtable/logged-memtable.js';
 import { isReceiptKey } from '../receipt-keys.js';
 import { BatchScanner, WAL_BATCH } from '../wal/format.js';
+import type { WalExtent } from '../wal/reader.js';
 import type { ReplayedSegment } from './wal-recovery.js';
 
 const NOTHING = (): void => undefined;
@@ -22,8 +24,6 @@ const NOTHING = (): void => undefined;
 export class TailedLog {
   /** undefined while the segment holds no entry. */
   readonly memtable: LoggedMemtable | undefined;
-  /** Length of the file when it was last read, torn bytes included. */
-  bytes: number;
   maxSeq: number;
   /** Value-log files that its entries point to. */
   readonly valueLogs: Set<number>;
@@ -36,6 +36,8 @@ export class TailedLog {
    * it.
    */
   readonly #canTail: boolean;
+  /** The file when it was last read, torn bytes included. */
+  #extent: WalExtent;
   /** The offset after the last complete record. */
   #end: number;
   #chain: number;
@@ -46,7 +48,7 @@ export class TailedLog {
   constructor(segment: ReplayedSegment, memtable: LoggedMemtable | undefined, bootId: string) {
     const { header } = segment;
     this.memtable = memtable;
-    this.bytes = segment.fileBytes;
+    this.#extent = segment.extent;
     this.maxSeq = segment.maxSeq;
     this.valueLogs = new Set(segment.valueLogs.keys());
     const crash = header && crashOf(header.bootId, bootId);
@@ -56,6 +58,25 @@ export class TailedLog {
     this.#end = segment.bytes;
     this.#chain = segment.chain;
     this.#chainAt = header === undefined ? undefined : segment.chainAt;
+  }
+
+  /** True if the writer may overwrite filler, so that the length of the file does not show new records. */
+  get mayBeExtended(): boolean {
+    return this.#header !== undefined && mayBeExtended(this.#header);
+  }
+
+  /** True if the file had this length when it was last read. */
+  hasSize(size: number | undefined): boolean {
+    return size === this.#extent.size;
+  }
+
+  /** True if the file may have other records than when it was last read. @throws IoError */
+  hasChanged(file: FsFile): boolean {
+    const size = file.size();
+    if (!this.mayBeExtended) return !this.hasSize(size);
+    if (size >= this.#end && endsAt(file, this.#end)) return false;
+    // The bytes after the last record may be those of a torn write that has been seen before.
+    return !this.hasSize(size) || writtenBytes(file, size) !== this.#extent.written;
   }
 
   /**
@@ -76,8 +97,10 @@ export class TailedLog {
   readOn(fs: Fs, path: string, expected: { bytes: number; chain: number } | undefined): boolean {
     const { memtable } = this;
     if (memtable === undefined || !this.#canTail) return false;
-    const length = this.#load(fs, path, memtable.data);
-    return length !== undefined && this.#index(memtable, path, length, expected, NOTHING);
+    const read = this.#load(fs, path, memtable.data);
+    if (read === undefined || !this.#index(memtable, path, read.length, expected, NOTHING)) return false;
+    this.#extent = read.extent;
+    return true;
   }
 
   /** Like `readOn`, up to an offset that a live writer has published as the end of a record. It takes one read. */
@@ -87,7 +110,9 @@ export class TailedLog {
     if (end <= start) return true;
     if (memtable === undefined || end > memtable.data.length) return false;
     if (file.read(memtable.data, start, end - start, start) < end - start) return false;
-    return this.#index(memtable, file.path, end, undefined, onKey) && this.#end === end;
+    if (!this.#index(memtable, file.path, end, undefined, onKey)) return false;
+    this.#extent = { size: end, written: end };
+    return this.#end === end;
   }
 
   /** Inserts the entries that lie in the arena between the last record and `length`. */
@@ -109,21 +134,26 @@ export class TailedLog {
     if (scanner.end > this.#end) this.#chainAt = scanner.recordStart;
     this.#end = scanner.end;
     this.#chain = scanner.chain;
-    this.bytes = length;
     memtable.cursor = scanner.end;
     return true;
   }
 
   /**
-   * Reads the bytes after the last record into the arena. Returns the file length, or undefined if the file does not
-   * fit or was replaced.
+   * Reads the bytes after the last record into the arena. Returns the length of the log without its extension, or
+   * undefined if the file does not fit or was replaced.
    */
-  #load(fs: Fs, path: string, data: Uint8Array): number | undefined {
+  #load(fs: Fs, path: string, bytes: Uint8Array): { length: number; extent: WalExtent } | undefined {
+    const [header, start] = [this.#header, this.#end];
     const file = fs.open(path, 'read');
     try {
       const size = file.size();
-      if (size < this.#end || size > data.length || !this.isIn(file)) return undefined;
-      return this.#end + file.read(data, this.#end, size - this.#end, this.#end);
+      if (header === undefined || size < start || size > bytes.length || !this.isIn(file)) return undefined;
+      const extent = { size, written: this.mayBeExtended ? writtenBytes(file, size) : size };
+      const wanted = Math.max(0, firstReadEnd(extent) - start);
+      const count = file.read(bytes, start, wanted, start);
+      // The writer truncates the trailer and the filler of a finished segment.
+      if (count < wanted) return { length: start + count, extent };
+      return { length: readToEnd({ file, header, bytes, ...extent }, start, this.#chain), extent };
     } finally {
       file.close();
     }

@@ -32,6 +32,7 @@ import {
   loadWalSteps,
   replayWalSteps,
   type WalContext,
+  type WalExtent,
   type WalVisitor,
 } from '../wal/reader.js';
 import { ValueProbe } from './value-probe.js';
@@ -55,8 +56,7 @@ export interface ReplayedSegment {
   readonly chainAt: number;
   readonly records: number;
   readonly entries: number;
-  /** The length of the file when it was read. */
-  readonly fileBytes: number;
+  readonly extent: WalExtent;
   /** The number of bytes after the valid prefix, not counting its sync trailer. */
   readonly tornBytes: number;
   readonly maxSeq: number;
@@ -147,7 +147,7 @@ function lostSegment(env: Env, workdir: string, { fileNumber, bootId }: AddWal):
     chainAt: 0,
     records: 0,
     entries: 0,
-    fileBytes: length,
+    extent: { size: length, written: length },
     tornBytes: length,
     maxSeq: 0,
     minValueLog: Number.POSITIVE_INFINITY,
@@ -209,7 +209,7 @@ function* replayOneSteps(
       chainAt: found.chainAt,
       records: found.records,
       entries: found.entries.length,
-      fileBytes: loaded.length,
+      extent: loaded.extent,
       tornBytes: loaded.length - lengthWithTrailer(loaded, found.bytes),
       maxSeq: found.maxSeq,
       minValueLog: found.minValueLog,
@@ -384,7 +384,7 @@ function* forEachSteps(entries: readonly number[], turn: Syncable, visit: (at: n
  * Returns the start of the record whose value was lost in a power loss. The log must be truncated there.
  * @throws CorruptionError if a later record or the trailer declares that this record was synced
  */
-export function recordToCut(loaded: Omit<LoadedWal, 'fs'>, header: LogHeader, entryAt: number): number {
+export function recordToCut(loaded: Omit<LoadedWal, 'fs' | 'extent'>, header: LogHeader, entryAt: number): number {
   const scanner = scanRecords(loaded.bytes, loaded.length, header);
   let cut = 0;
   let syncedThrough = 0;

@@ -3,7 +3,7 @@ import { viewOf } from '../../../src/base/bytes/codec.js';
 import { crc32, crc32Of } from '../../../src/base/bytes/crc32.js';
 import { CorruptionError, FormatError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
-import { FORMAT_VERSION } from '../../../src/base/record-log/format-version.js';
+import { FORMAT_VERSION, FORMAT_EXTENDED } from '../../../src/base/record-log/format-version.js';
 import { recordHeaderCrc } from '../../../src/base/record-log/record-log-crc.js';
 import {
   decodeLogHeader,
@@ -81,7 +81,7 @@ describe('decodeLogHeader', () => {
 
   it('distinguishes an intact header of a newer format from corruption', () => {
     const newer = encodeLogHeader(MAGIC_WAL, INIT);
-    newer[8] = FORMAT_VERSION + 1;
+    newer[8] = FORMAT_EXTENDED + 1;
     expect(() => decodeLogHeader(newer, newer.length, MAGIC_WAL, 'f')).toThrow(CorruptionError);
     expect(() => decodeLogHeader(resign(newer), newer.length, MAGIC_WAL, 'f')).toThrow(FormatError);
   });

@@ -47,11 +47,11 @@ describe('a record whose value is not durable is not marked as durable', () => {
     fs.syncMode = 'manual';
     const durable = db.put('x', value('x'), { durability: 'disk' });
     await turns();
-    expect(fs.pendingSyncs.map(({ path }) => path)).toEqual([expect.stringContaining('.vlog')]);
+    expect(fs.pendingSyncs.map(({ path }) => path.split('.').at(-1))).toEqual(['vlog', 'wal']);
     void db.put('k', value('n'));
     await turns();
+    // The value of the second write came too late for this sync, but its record may reach the disk.
     await completeSyncs(fs, '.vlog');
-    // This sync also covers the record of the second write, whose value came too late for the previous sync.
     await completeSyncs(fs, '.wal');
     await durable;
     void db.put('z', '1');

@@ -131,22 +131,22 @@ describe('the trailer', () => {
     await db.sync();
     await db.put('b', Buffer.alloc(65_500));
     const open = fs.open.bind(fs);
-    let bytesRead = 0;
+    const positions: number[] = [];
     vi.spyOn(fs, 'open').mockImplementation((path, ...rest) => {
       const file = open(path, ...rest);
       if (path !== wal) return file;
       const read = file.read.bind(file);
       vi.spyOn(file, 'read').mockImplementation((...args) => {
-        const count = read(...args);
-        bytesRead += count;
-        return count;
+        positions.push(args[3]);
+        return read(...args);
       });
       return file;
     });
     reader.refresh();
     expect([...readContent(reader).keys()]).toEqual(['a', 'b', 'x', 'y', 'z']);
-    expect(bytesRead).toBeGreaterThan(0);
-    expect(bytesRead).toBeLessThan(LOG_HEADER_BYTES);
+    expect(positions).not.toEqual([]);
+    // A load of the whole segment would begin with its header.
+    expect(Math.min(...positions)).toBeGreaterThanOrEqual(LOG_HEADER_BYTES);
   });
 
   it('is durably removed before its segment is sealed', async () => {

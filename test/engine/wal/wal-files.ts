@@ -37,7 +37,7 @@ export const WAL_INIT: LogHeaderInit = {
 
 export interface Row {
   key: string;
-  value: string;
+  value: string | Uint8Array;
   seq: number;
   version?: number;
   expiresAt?: number;
@@ -54,7 +54,7 @@ export function appendBatch(wal: WalWriter, rows: readonly Row[]): void {
   at += 4;
   for (const row of rows) {
     const key = encodeKey(FAMILY_DEFAULT, row.key);
-    const value = new TextEncoder().encode(row.value);
+    const value = typeof row.value === 'string' ? new TextEncoder().encode(row.value) : row.value;
     const version = row.version ?? row.seq;
     at = putEntryHeader(view, at, row.kind ?? KIND_PUT, key.length, value.length, row.seq, version, row.expiresAt ?? 0);
     arena.set(key, at);

@@ -4,7 +4,7 @@ import { crc32 } from '../../../src/base/bytes/crc32.js';
 import type { Fs } from '../../../src/base/env.js';
 import { CorruptionError, FormatError, NokvError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
-import { FORMAT_VERSION } from '../../../src/base/record-log/format-version.js';
+import { FORMAT_EXTENDED } from '../../../src/base/record-log/format-version.js';
 import type { Tail } from '../../../src/base/record-log/record-log-tail.js';
 import { type LogPosition, RECORD_HEADER_BYTES } from '../../../src/base/record-log/record-log.js';
 import { entryFault } from '../../../src/engine/entry.js';
@@ -339,7 +339,7 @@ describe('loadWal', () => {
     expect(readWalHeader(disk(good.bytes), WAL_PATH, 9)).toMatchObject(WAL_INIT);
     expect(() => readWalHeader(disk(good.bytes.subarray(0, 100)), WAL_PATH, 9)).toThrow(CorruptionError);
     const newer = good.bytes.slice();
-    newer[8] = FORMAT_VERSION + 1;
+    newer[8] = FORMAT_EXTENDED + 1;
     viewOf(newer).setUint32(124, crc32(newer, 0, 124), true);
     expect(() => loadWal(disk(newer), WAL_PATH, 9, true, (n) => new Uint8Array(n))).toThrow(FormatError);
     expect(() => readWalHeader(disk(newer), WAL_PATH, 9)).toThrow(FormatError);

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { crc32 } from '../../../src/base/bytes/crc32.js';
 import { IoError } from '../../../src/base/errors.js';
 import { MIB } from '../../../src/base/limits.js';
-import { FORMAT_VERSION } from '../../../src/base/record-log/format-version.js';
+import { FORMAT_EXTENDED } from '../../../src/base/record-log/format-version.js';
 import { shellWord } from '../../../src/base/text/shell-word.js';
 import { runWhole } from '../../../src/base/time/sliced-work.js';
 import { openDb } from '../../../src/engine/db.js';
@@ -47,9 +47,9 @@ function change(fs: MemFs, path: string, edit: (bytes: Uint8Array) => Uint8Array
   createFile(fs, path, bytes);
 }
 
-/** Changes a header to the next format version. */
+/** Changes a header to a format version that no kind of log has yet. */
 function newer(bytes: Uint8Array): Uint8Array {
-  bytes[8] = FORMAT_VERSION + 1;
+  bytes[8] = FORMAT_EXTENDED + 1;
   new DataView(bytes.buffer, bytes.byteOffset).setUint32(124, crc32(bytes, 0, 124), true);
   return bytes;
 }
