@@ -17,6 +17,7 @@ import { sleepUntilAborted, unlessAborted } from '../../base/time/aborted.js';
 import type { RateLimiter } from '../../base/time/rate-limiter.js';
 import { newIdentity } from '../../engine/files/unique-identity.js';
 import type { ChainOrigin } from '../history/origin.js';
+import { putWithHashes } from '../target/password-hashes.js';
 import { type Chain, encodeChain } from './chain.js';
 import {
   BATCH_BYTES,
@@ -258,10 +259,12 @@ export class ChainWriter {
     const isBusy = this.#body.length >= BATCH_BYTES && this.#body.bytes.length <= KEPT_BYTES_MAX;
     if (isBusy) this.#body.reset();
     else this.#body = new ByteWriter();
+    const hasUsers = this.#users.length > 0;
     [this.#users, this.#usersBytes] = [[], 0];
     await limiter.take(bytes.length, signal);
     if (this.#point !== undefined) await this.#markNonces(info);
-    await put(this.#parts, info.name, bytes);
+    const store = (): Promise<void> => put(this.#parts, info.name, bytes);
+    await (hasUsers ? putWithHashes(this.#parts.store, info.name, store) : store());
     onChunk(bytes.length);
     this.#number++;
     this.#previous = info.sum;

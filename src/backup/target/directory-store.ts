@@ -9,7 +9,7 @@
 
 import type { Env, FileAccess, FileStat, Fs } from '../../base/env.js';
 import { refineHint } from '../../base/errors.js';
-import { limitOfCopies, privateLimit } from '../../base/files/file-access.js';
+import { isForbidden, limitOfCopies, limitOfHashes, privateLimit } from '../../base/files/file-access.js';
 import { KEY_NAME } from '../../base/files/marker-names.js';
 import { lockPatiently } from '../../base/files/patient-lock.js';
 import { isStrayName } from '../../base/files/stray-names.js';
@@ -26,11 +26,16 @@ import { TargetDisk } from './target-disk.js';
 const PIECE_BYTES = 16 * MIB;
 /** A write of this size runs beside the short calls. */
 const BULK_BYTES = MIB;
+const FORBIDDEN_HINT =
+  'Run as the owner of that file, or as root, and check the permissions above it. A file that holds password hashes or ' +
+  'the rows of a private workdir is closed to other users, even in an open directory (docs/operations/files.md)';
 
 export class DirectoryStore implements ObjectStore {
   readonly disk: TargetDisk;
   /** Bounds the access to the files and folders that this store creates. */
   limit: FileAccess | undefined;
+  /** The objects with password hashes that are being stored (password-hashes.ts). */
+  readonly namesWithHashes = new Set<string>();
   readonly #env: Env;
   #realPath: string | undefined;
 
@@ -68,6 +73,12 @@ export class DirectoryStore implements ObjectStore {
     return limitOfCopies(directory, await this.disk.call(signal, 'accessOf', this.pathOf(name)));
   }
 
+  /** Returns the limit for a file with password hashes, or undefined if the file system has no permissions. */
+  async limitOfHashes(signal?: AbortSignal): Promise<FileAccess | undefined> {
+    const directory = await this.disk.call(signal, 'accessOf', this.directory);
+    return directory && limitOfHashes(directory);
+  }
+
   put(name: string, bytes: Uint8Array, signal?: AbortSignal): Promise<void> {
     return this.putFrom(name, sourceOf(bytes), signal);
   }
@@ -75,7 +86,8 @@ export class DirectoryStore implements ObjectStore {
   async putFrom(name: string, source: ObjectSource, signal?: AbortSignal): Promise<void> {
     await this.settle(signal);
     const path = this.pathOf(name);
-    await this.writeDraft(`${path}.tmp`, source, signal);
+    const limit = this.namesWithHashes.has(name) ? (this.limit ?? (await this.limitOfHashes(signal))) : undefined;
+    await this.writeDraft(`${path}.tmp`, source, signal, limit);
     try {
       await this.disk.call(signal, 'publish', `${path}.tmp`, path);
     } catch (error) {
@@ -84,8 +96,11 @@ export class DirectoryStore implements ObjectStore {
     }
   }
 
-  /** Writes and syncs a temporary file, which the caller renames. After an error, the file is removed. */
-  async writeDraft(path: string, source: ObjectSource, signal?: AbortSignal): Promise<void> {
+  /**
+   * Writes and syncs a temporary file, which the caller renames. After an error, the file is removed. `ownLimit`
+   * replaces the limit of the store for the file, but not for its folder.
+   */
+  async writeDraft(path: string, source: ObjectSource, signal?: AbortSignal, ownLimit?: FileAccess): Promise<void> {
     const { disk } = this;
     // The marker holds no data, and every user of the target must read it. A key file is useless without the user's
     // key.
@@ -100,8 +115,8 @@ export class DirectoryStore implements ObjectStore {
     try {
       for (let at = 0; at === 0 || at < source.bytes; at += PIECE_BYTES) {
         const piece = await source.read(at, Math.min(PIECE_BYTES, source.bytes - at));
-        if (source.bytes < BULK_BYTES) await disk.call(signal, 'write', path, piece, at, limit);
-        else await disk.bulk(signal, 'write', path, piece, at, limit);
+        if (source.bytes < BULK_BYTES) await disk.call(signal, 'write', path, piece, at, ownLimit ?? limit);
+        else await disk.bulk(signal, 'write', path, piece, at, ownLimit ?? limit);
       }
       // The process that changes the key may have another account or umask, so the new file takes the owner and mode of
       // the old one.
@@ -114,12 +129,12 @@ export class DirectoryStore implements ObjectStore {
 
   async get(name: string, signal?: AbortSignal): Promise<Uint8Array | undefined> {
     await this.#begin(signal);
-    return this.disk.call(signal, 'read', this.pathOf(name));
+    return explained(this.disk.call(signal, 'read', this.pathOf(name)));
   }
 
   async getRange(name: string, start: number, length: number, signal?: AbortSignal): Promise<Uint8Array | undefined> {
     await this.#begin(signal);
-    return this.disk.call(signal, 'readRange', this.pathOf(name), start, length);
+    return explained(this.disk.call(signal, 'readRange', this.pathOf(name), start, length));
   }
 
   async content(signal?: AbortSignal): Promise<TargetContent> {
@@ -211,6 +226,15 @@ export class DirectoryStore implements ObjectStore {
    */
   #remove(name: string, signal: AbortSignal | undefined): Promise<void> {
     return this.disk.call(signal, 'remove', this.pathOf(name), name.split('/').length - 2);
+  }
+}
+
+/** Tells a reader why a file is closed, which the mode of the directory does not explain. */
+async function explained<T>(reading: Promise<T>): Promise<T> {
+  try {
+    return await reading;
+  } catch (error) {
+    throw isForbidden(error) ? Object.assign(error as Error, { hint: FORBIDDEN_HINT }) : error;
   }
 }
 

@@ -39,6 +39,16 @@ export function limitOfCopies(directory: FileAccess | undefined, file: FileAcces
 }
 
 /**
+ * Returns the limit for a file with password hashes in a directory. Other users get no access. The group of the
+ * directory keeps its access only if the directory is set up for it, by the setgid bit or by more access than other
+ * users have, because the group of an ordinary directory may include every user.
+ */
+export function limitOfHashes({ mode, uid, gid }: FileAccess): FileAccess {
+  const isForGroup = (mode & SET_GROUP_ID) !== 0 || ((mode >> 3) & ~mode & 0o007) !== 0;
+  return { mode: isForGroup ? 0o770 : 0o700, uid, gid };
+}
+
+/**
  * Returns the user who gets the copies that root makes, or -1 if neither owner can both enter the directory and read
  * the file.
  */

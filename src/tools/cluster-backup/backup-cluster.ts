@@ -18,6 +18,7 @@ import {
 import { recordName, TABLES_FOLDER } from '../../backup/format.js';
 import { hasLog } from '../../backup/log/coverage.js';
 import { isOwnName } from '../../backup/target/own-names.js';
+import { putWithHashes } from '../../backup/target/password-hashes.js';
 import { claimTarget, locationOf, type TargetClaim } from '../../backup/target/target.js';
 import { detach } from '../../base/bytes/bytes.js';
 import type { Env } from '../../base/env.js';
@@ -190,8 +191,10 @@ async function takeBackup(run: Run): Promise<ClusterBackupRecord> {
     witness.close();
     hold.release();
   }
+  const name = recordName(record.id);
+  const put = (): Promise<void> => store.put(name, bytes, options.signal);
   // The tables stay if this fails, because the record may have been stored all the same.
-  await store.put(recordName(record.id), bytes, options.signal);
+  await (record.users instanceof Uint8Array ? putWithHashes(store, name, put) : put());
   return record;
 }
 
