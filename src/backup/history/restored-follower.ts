@@ -14,6 +14,7 @@ import { chainsLeftBy, readChoice, unrecordedChoice, writeChoice } from './choic
 import { isOfRestore, type RestoreFork } from './fork-point.js';
 import { type HistoryEnd, listStates } from './history-end.js';
 import { forkPointIn, type Origin } from './origin.js';
+import { OTHER_COPY } from './other-copy.js';
 import { lackedBy, rivalChains } from './rivals.js';
 
 export interface StartingFollower {
@@ -57,11 +58,12 @@ function wouldReplace(location: string, rivals: readonly HistoryEnd[]): NokvErro
   const states = listStates(rivals, ({ backup }) => `--id ${backup.id} --at latest`);
   return new NokvError(
     'NOKV_REFUSED',
-    `Cannot follow into ${location}: this database was restored, and lacks changes that another one has logged there: ${states}`,
+    `Cannot follow into ${location}: ${OTHER_COPY}, with changes that this restored one lacks: ${states}`,
     {
       hint:
-        'Give a copy a target of its own. To replace the other database, move this workdir aside and restore again. To give up those ' +
-        'changes, take a full backup of this database into the target, and restore that once with --choose',
+        'If the other copy was a drill, keep this workdir: take a full backup of it into the target, and restore that backup ' +
+        'into a scratch directory with --choose, which gives up those changes. If this copy is the drill, give it a target of ' +
+        'its own. Only if the other copy has the right data, and this one is to replace it, move this workdir aside and restore again',
       details: { directory: location },
     },
   );

@@ -39,6 +39,7 @@ import { restoredPointOf } from '../history/continuation.js';
 import { isOfRestore } from '../history/fork-point.js';
 import { mustNotEndEarly } from '../history/old-releases/early-ingests.js';
 import type { OriginNote } from '../history/origin.js';
+import { gapByOtherCopy } from '../history/other-copy.js';
 import { admitFollower } from '../history/restored-follower.js';
 import { ensureTarget } from '../target/target.js';
 import { BaseKeeper } from './base-keeper.js';
@@ -441,7 +442,7 @@ class Follower implements LogFollower {
       await admitFollower(starting, this.#options.originNote?.read());
     }
     const newest = earlier.at(-1);
-    const resumed = newest === undefined ? undefined : await this.#resume(newest);
+    const resumed = newest === undefined ? undefined : await this.#resume(newest, earlier);
     const writer = resumed ?? (await this.#begin(earlier));
     const opened = { run: this.#source.run ?? NO_RUN, sequence: writer.stored.sequence };
     await this.#options.originNote?.advance(
@@ -470,8 +471,9 @@ class Follower implements LogFollower {
       const isLocked = hasCode(error, 'NOKV_LOCKED');
       if (!isLocked || !this.#isRestored()) throw error;
       const hint =
-        'This database was restored, and lacks what that process has written since. To replace that process, stop it, then ' +
-        'delete this workdir and restore again. If this database has writes of its own, move the workdir aside instead';
+        'This database was restored, and lacks what that process has written since. If that process is a drill, stop it, and ' +
+        'keep this workdir. If it has the right data and this database is to replace it, stop it, then delete this workdir and ' +
+        'restore again. If this database has writes of its own, move the workdir aside instead';
       throw Object.assign(error as NokvError, { hint });
     }
   }
@@ -491,7 +493,7 @@ class Follower implements LogFollower {
     return writer;
   }
 
-  async #resume(id: string): Promise<ChainWriter | undefined> {
+  async #resume(id: string, earlier: readonly string[]): Promise<ChainWriter | undefined> {
     const { signal } = this.#abort;
     let writer: ChainWriter;
     let chain: Chain | undefined;
@@ -516,7 +518,8 @@ class Follower implements LogFollower {
       return writer;
     } catch (error) {
       if (!hasCode(error, 'NOKV_HISTORY_GONE')) throw error;
-      await this.#gap(id, error as NokvError);
+      const byCopy = gapByOtherCopy(chain, earlier, this.#options.originNote?.read());
+      await this.#gap(id, byCopy ?? (error as NokvError), byCopy?.hint);
       return undefined;
     }
   }
@@ -552,7 +555,8 @@ class Follower implements LogFollower {
     for (const sequence of sequences) await markUnproven(this.#writerParts(), chain.id, sequence);
   }
 
-  async #gap(chain: string, { message }: NokvError): Promise<void> {
+  /** `hint` is the step that the operator must take, if the new chain alone does not end the trouble. */
+  async #gap(chain: string, { message }: NokvError, hint?: string): Promise<void> {
     await endChain(this.#writerParts(), chain, message);
     const isQuick = this.#env.clock.monotonicMs() - this.#chainBeganMs < GAP_PAUSE_MAX_MS;
     this.#quickGaps = isQuick ? this.#quickGaps + 1 : 1;
@@ -560,7 +564,7 @@ class Follower implements LogFollower {
     this.#chain = undefined;
     this.#counts.gaps++;
     this.#lastError = message;
-    const fields = { target: this.#store.location, message };
+    const fields = { target: this.#store.location, message, ...(hint === undefined ? {} : { hint }) };
     if (!this.#isRestored()) {
       this.#env.log.write('warn', 'change log has a gap; a new full backup follows', fields);
     } else {
