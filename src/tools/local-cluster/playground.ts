@@ -43,6 +43,7 @@ import { ClusterAdmin } from '../../library/client/admin/cluster-admin.js';
 import type { Statuses } from '../../library/client/admin/cluster-status.js';
 import { healthProblem } from '../diagnose/readiness.js';
 import { CACHE_FILE_NAME, cacheFileText, readCacheFile } from './cache-file.js';
+import { closeFolders } from './close-folders.js';
 import { COMPLETED_NAME, ORIGIN_NAME, topologyFileIn, usersFileError } from './home-files.js';
 import { HOME_LOCK_NAME, withHomeLock } from './home-lock.js';
 import { type KnownNode, knownNodes, storeName } from './known-nodes.js';
@@ -332,6 +333,7 @@ export class Playground {
 
   #startAll(name?: string): readonly string[] {
     this.#mustNotBePartlyEmpty();
+    if (!this.letsEverybodyIn) closeFolders(fs, this.home, this.#known);
     const due = this.#named(name).filter(({ state }) => state !== 'running');
     for (const node of due) {
       this.#started.set(node.name, fs.stat(this.logFile(node.name))?.bytes ?? 0);
