@@ -105,11 +105,21 @@ const RULES: { readonly [C in Call as C['kind']]: Rule<C> } = {
 };
 
 /** Returns the permission that the caller lacks for this request, or undefined if the request is allowed. */
-export function needOf({ call, restoreRun }: Request, caller: Permissions, record: ClusterRecord): Need | undefined {
+export function needOf(request: Request, caller: Permissions, record: ClusterRecord): Need | undefined {
+  const { call, restoreRun } = request;
   const rule = RULES[call.kind] as Rule<Call> | undefined;
   if (rule === undefined) return 'a permission that does not exist';
   if (caller.isPeer) return undefined;
+  if (caller.readable.isEmpty && awaitsRoute(request)) return toRead(false);
   return (restoreRun === undefined ? undefined : admin(call, caller)) ?? rule(call, caller, record);
+}
+
+/**
+ * True for a read that takes a snapshot and names no region. The client repeats such a read until it knows a route,
+ * even if the read has no keys. A user without any grant of keys gets no routes, and would wait until the timeout.
+ */
+function awaitsRoute({ call, regionId }: Request): boolean {
+  return regionId === 0 && call.kind === 'get' && call.at === undefined;
 }
 
 /** True for the calls that go to the audit log: those that need an administrator and change the cluster. */

@@ -2,6 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { grantRole } from '../../../src/base/auth/catalog-edits.js';
+import { holdHistory } from '../../../src/library/client/history-hold.js';
 import { diagnoseCluster } from '../../../src/tools/diagnose/checks/cluster-checks.js';
 import { chooseRegions, gapsIn } from '../../../src/tools/diagnose/choose-regions.js';
 import { ClusterSurveyor } from '../../../src/tools/diagnose/cluster-surveyor.js';
@@ -68,6 +69,20 @@ describe('a user without any grant of keys', () => {
     await world.change((catalog) => grantRole(catalog, 'watcher', 'app'));
     for (const key of CUTS) await world.settled(client.put(key, 'x'));
     expect(await world.settled((await world.connectAs('app')).count({ prefix: 'patient:' }))).toBe(3);
+  });
+
+  it('is denied the snapshot of an export or a backup, instead of waiting for routes', async () => {
+    const world = await start();
+    const holdAs = async (user: string) =>
+      world.settled(holdHistory(world.clientEnv(), (await world.reachAs(user)).calls));
+    await expect(holdAs('watcher')).rejects.toMatchObject({ code: 'NOKV_DENIED' });
+    (await holdAs('app')).release();
+  });
+
+  it('is denied a comparison of the replicas, instead of waiting for leaders', async () => {
+    const world = await start();
+    const digest = world.admin(credentialsOf('watcher')).digest({});
+    await expect(world.settled(digest)).rejects.toMatchObject({ code: 'NOKV_DENIED' });
   });
 
   it('gets the verdict of the doctor, and sees a missing region', async () => {

@@ -14,6 +14,7 @@
 
 import type { Clock } from '../../../base/env.js';
 import { NokvError } from '../../../base/errors.js';
+import { hasHiddenBound } from '../../../base/hidden-bounds.js';
 import { FIRST_KEY, overlaps } from '../../../base/key-range.js';
 import { rowName } from '../../../base/rows/row-name.js';
 import { unlessAborted } from '../../../base/time/aborted.js';
@@ -71,7 +72,7 @@ interface ComparedRegion extends Pick<ClusterDigest, 'replicas' | 'isOneSnapshot
 /** A snapshot is renewed at this age. That leaves time for one more page before the stores discard its versions. */
 const SNAPSHOT_AGE_MS_MAX = 420_000;
 
-/** @throws as `digestRegions`; the reason of `signal` */
+/** @throws NokvError NOKV_DENIED if the nodes hide the bounds of regions; as `digestRegions`; the reason of `signal` */
 export async function digestCluster(session: AdminSession, options: DigestOptions): Promise<ClusterDigest> {
   const { signal = new AbortController().signal } = options;
   const send: DigestNodes['send'] = (node, call, request) =>
@@ -80,6 +81,12 @@ export async function digestCluster(session: AdminSession, options: DigestOption
       throw error;
     });
   const { nodes } = await unlessAborted(session.clusterStatus(), signal);
+  // The walk finds each region by the end of the previous one, so it cannot follow placeholders.
+  if (answeredNodes(nodes).some(({ status }) => status.regions.some(hasHiddenBound))) {
+    throw new NokvError('NOKV_DENIED', 'Cannot compare the replicas: the user has no grant of keys', {
+      hint: 'Give the secret, or a user with the role admin',
+    });
+  }
   const reachable = answeredNodes(nodes).map(({ address }) => address);
   const silent = [...nodes.keys()].filter((address) => nodes.get(address) === undefined);
   return digestRegions(session.env.clock, { reachable, silent, send }, options);
