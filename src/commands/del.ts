@@ -4,7 +4,7 @@ import { NokvError } from '../base/errors.js';
 import { formatCountOf } from '../base/text/units.js';
 import { unlessAborted } from '../base/time/aborted.js';
 import { BaseCommand } from '../cli/command/base-command.js';
-import { encodingFlags, formatFor, redisDatabaseFlag } from '../cli/flags/app-flags.js';
+import { assumePlainFlag, encodingFlags, formatFor, redisDatabaseFlag } from '../cli/flags/app-flags.js';
 import {
   columnFamilyFlag,
   durabilityFlag,
@@ -18,7 +18,12 @@ import { formatKey, parseBound, parseKey } from '../cli/format/key-format.js';
 import { confirm } from '../cli/io/confirm.js';
 import type { ViewFlags } from '../tools/decoded-rows/app-view.js';
 import { formatPath } from '../tools/decoded-rows/collections.js';
-import { definedWriterOf, definitionChanged, warnIfDenied, withDefinition } from '../tools/decoded-rows/definitions.js';
+import {
+  definedWriterOf,
+  definitionChanged,
+  mustKnowIfDefined,
+  withDefinition,
+} from '../tools/decoded-rows/definitions.js';
 import { openKeyCodec } from '../tools/decoded-rows/open-view.js';
 import { collectionOfRawKey, type KeyCollection, refuseRawWrites } from '../tools/decoded-rows/raw-writes.js';
 import { mustKnowEncodings, withEncodings } from '../tools/decoded-rows/recorded-encodings.js';
@@ -80,6 +85,7 @@ export default class Del extends BaseCommand<typeof Del> {
     'key-format': keyFormatFlag(),
     'column-family': columnFamilyFlag(),
     ...encodingFlags,
+    'assume-plain': assumePlainFlag,
     'redis-db': redisDatabaseFlag,
   };
 
@@ -96,8 +102,8 @@ export default class Del extends BaseCommand<typeof Del> {
     if (flags.prefix !== undefined) return this.#deletePrefix(await this.#count());
     return this.#write(async (store) => {
       const known = await withEncodings(store, flags);
-      warnIfDenied(known, (text) => this.caution(text));
       await mustKnowEncodings(store, known, 'delete', 'keys');
+      mustKnowIfDefined(known, 'delete');
       const { keys, stored } = await this.#selection(known);
       const columnFamily = flags['column-family'];
       const deletes = stored.map((key) => ({ type: 'del' as const, key, columnFamily }));
@@ -154,9 +160,9 @@ export default class Del extends BaseCommand<typeof Del> {
     const store = await openRowsToRead(this.flags, this.watchedSignal);
     try {
       const flags = await withEncodings(store, this.flags);
-      warnIfDenied(flags, (text) => this.caution(text));
       const [prefix] = (await this.#selection(flags)).stored as [Uint8Array];
       await mustKnowEncodings(store, flags, 'delete', 'keys');
+      mustKnowIfDefined(flags, 'delete');
       let rows = 0;
       const dropped: KeyCollection[] = [];
       const range = { prefix, columnFamily: flags['column-family'], keysOnly: true };

@@ -3,7 +3,7 @@ import { boolean, option } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
 import { formatBytes, formatCount, formatCountOf, formatDuration } from '../base/text/units.js';
 import { BaseCommand } from '../cli/command/base-command.js';
-import { encodingFlags, jsonEncodingsOf } from '../cli/flags/app-flags.js';
+import { assumePlainFlag, encodingFlags, jsonEncodingsOf } from '../cli/flags/app-flags.js';
 import {
   amongFilesFlag,
   columnFamilyFlag,
@@ -149,6 +149,7 @@ export default class Import extends BaseCommand<typeof Import> {
       env: 'NOKV_IMPORT_DRY_RUN',
     }),
     ...encodingFlags,
+    'assume-plain': assumePlainFlag,
     ...csvFlags,
   };
 

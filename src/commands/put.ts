@@ -3,7 +3,7 @@ import { boolean, string as stringFlag } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
 import { VALUE_BYTES_MAX } from '../base/limits.js';
 import { BaseCommand } from '../cli/command/base-command.js';
-import { encodingFlags, formatFor } from '../cli/flags/app-flags.js';
+import { assumePlainFlag, encodingFlags, formatFor } from '../cli/flags/app-flags.js';
 import {
   amongFilesFlag,
   columnFamilyFlag,
@@ -20,7 +20,7 @@ import { parseKey, parseText, type TextFormat } from '../cli/format/key-format.j
 import { readWhole } from '../cli/io/source.js';
 import { decodeText } from '../env/input-text.js';
 import type { ViewFlags } from '../tools/decoded-rows/app-view.js';
-import { definedWriterOf, warnIfDenied } from '../tools/decoded-rows/definitions.js';
+import { definedWriterOf, mustKnowIfDefined } from '../tools/decoded-rows/definitions.js';
 import { openRowCodec } from '../tools/decoded-rows/open-view.js';
 import { refuseRawWrites } from '../tools/decoded-rows/raw-writes.js';
 import { mustKnowEncodings, recordIfNew, withEncodings } from '../tools/decoded-rows/recorded-encodings.js';
@@ -81,6 +81,7 @@ export default class Put extends BaseCommand<typeof Put> {
     'value-format': valueFormatFlag(),
     'column-family': columnFamilyFlag(),
     ...encodingFlags,
+    'assume-plain': assumePlainFlag,
   };
 
   /** The content of --value-file. Standard input can be read only once. */
@@ -110,8 +111,8 @@ export default class Put extends BaseCommand<typeof Put> {
     });
     try {
       const known = await withEncodings(rows, flags);
-      warnIfDenied(known, (text) => this.caution(text));
       await mustKnowEncodings(rows, known, 'put', 'rows');
+      mustKnowIfDefined(known, 'put');
       const { key, storedKey, value } = known === flags ? plain : await this.#row(known);
       await refuseRawWrites(rows, known, 'put', [storedKey]);
       if (flags.merge) {

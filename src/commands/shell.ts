@@ -5,7 +5,7 @@ import { unlessAborted } from '../base/time/aborted.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { refineCorruptionHint } from '../cli/command/corruption-hint.js';
 import { failureOf } from '../cli/command/failure.js';
-import { formatsFor, viewFlags } from '../cli/flags/app-flags.js';
+import { assumePlainFlag, formatsFor, viewFlags } from '../cli/flags/app-flags.js';
 import {
   columnFamilyFlag,
   durabilityFlag,
@@ -71,6 +71,7 @@ export default class Shell extends BaseCommand<typeof Shell> {
     'value-format': valueFormatFlag(),
     'column-family': columnFamilyFlag(),
     ...viewFlags,
+    'assume-plain': assumePlainFlag,
   };
 
   /** The number of chunks that a script has received on standard input. */
@@ -79,17 +80,14 @@ export default class Shell extends BaseCommand<typeof Shell> {
   override async run(): Promise<void> {
     const { flags } = this;
     const isScript = flags.exec !== undefined || !process.stdin.isTTY;
-    const opening = openShellStore(
-      {
-        ...flags,
-        columnFamily: flags['column-family'],
-        isReadOnly: flags['read-only'],
-        optionsFile: flags.options,
-        own: { createIfMissing: flags.create, ...durabilityOption(flags.durability) },
-        countInputs: isScript ? () => this.#inputs : undefined,
-      },
-      (text) => this.caution(text),
-    );
+    const opening = openShellStore({
+      ...flags,
+      columnFamily: flags['column-family'],
+      isReadOnly: flags['read-only'],
+      optionsFile: flags.options,
+      own: { createIfMissing: flags.create, ...durabilityOption(flags.durability) },
+      countInputs: isScript ? () => this.#inputs : undefined,
+    });
     const store = await this.connecting(opening);
     try {
       const { refusal } = store;

@@ -31,6 +31,13 @@ export const encodingFlags = inGroup(GROUP, {
   })(),
 });
 
+/** For the commands that write to a collection. */
+export const assumePlainFlag = toggle({
+  description: 'write although you may not read whether the collection is defined, because you know that it is plain',
+  env: 'NOKV_ASSUME_PLAIN',
+  helpGroup: GROUP,
+});
+
 /** `--collection` of the `index` commands. `fallback` describes the default, if the flag is optional. */
 export function definedCollectionFlag(fallback?: string) {
   return custom({

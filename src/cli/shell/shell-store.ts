@@ -18,7 +18,7 @@ import type {
 import { collectionNotes, type HiddenCollections, hideCollections } from '../../tools/decoded-rows/collection-notes.js';
 import { formatPath, listCollections, type ListedCollection } from '../../tools/decoded-rows/collections.js';
 import type { DefinedWriter } from '../../tools/decoded-rows/defined-writer.js';
-import { definedWriterOf, plainCheckOf, warnIfDenied } from '../../tools/decoded-rows/definitions.js';
+import { definedWriterOf, mustKnowIfDefined, plainCheckOf } from '../../tools/decoded-rows/definitions.js';
 import { openAppView, openRowCodec } from '../../tools/decoded-rows/open-view.js';
 import { refuseRawWrites } from '../../tools/decoded-rows/raw-writes.js';
 import { mustKnowEncodings, recordIfNew, withEncodings } from '../../tools/decoded-rows/recorded-encodings.js';
@@ -48,26 +48,21 @@ const CANDIDATES_MS = 100;
  * Opens the store. It falls back to read-only access if the database is in use or belongs to a cluster node.
  * @throws the other errors of `open` and `connect`
  */
-export async function openShellStore(place: ShellPlace, onWarning?: (text: string) => void): Promise<ShellRowStore> {
+export async function openShellStore(place: ShellPlace): Promise<ShellRowStore> {
   const given = { ...place, 'column-family': place.columnFamily };
   // Bad flags are reported before a database is created.
   await openAppView(given);
   const opened = await openShellTarget(place);
   try {
-    return new ShellRowStore(opened, await scopeOf(opened, given, onWarning), onWarning);
+    return new ShellRowStore(opened, await scopeOf(opened, given));
   } catch (error) {
     await opened.close();
     throw error;
   }
 }
 
-async function scopeOf(
-  { rows, refusal }: ShellTarget,
-  given: ViewFlags,
-  onWarning: ((text: string) => void) | undefined,
-): Promise<Scope> {
+async function scopeOf({ rows }: ShellTarget, given: ViewFlags): Promise<Scope> {
   const flags = await withEncodings(rows, given);
-  if (onWarning !== undefined && refusal === undefined) warnIfDenied(flags, onWarning);
   // A transaction of a workdir can read indexes only if it begins after this call.
   if (flags.isDefined === true) await rows.openPlace?.();
   return {
@@ -110,14 +105,12 @@ export class ShellRowStore {
   readonly view: AppView;
   readonly #opened: ShellTarget;
   readonly #scope: Scope;
-  readonly #onWarning: ((text: string) => void) | undefined;
   /** The writer of a defined collection, for each time that the database was opened for writing. */
   readonly #writers = new WeakMap<RowStore, DefinedWriter | undefined>();
   /** True once the flags have sufficed for a put. The rows that the shell adds must not change that. */
   #knowsEncodings = false;
 
-  constructor(opened: ShellTarget, scope: Scope, onWarning?: (text: string) => void) {
-    this.#onWarning = onWarning;
+  constructor(opened: ShellTarget, scope: Scope) {
     this.place = opened.name;
     this.refusal = opened.refusal;
     this.view = scope.view;
@@ -150,11 +143,12 @@ export class ShellRowStore {
       ...selection,
       redis: flags.redis,
       'redis-db': flags['redis-db'],
+      'assume-plain': flags['assume-plain'],
       'column-family': columnFamily,
     };
     await openAppView(given);
     this.#opened.follow?.();
-    return new ShellRowStore(this.#opened, await scopeOf(this.#opened, given, this.#onWarning), this.#onWarning);
+    return new ShellRowStore(this.#opened, await scopeOf(this.#opened, given));
   }
 
   /** Returns the filter for the rows of this collection. @throws as `viewFilter` */
@@ -194,6 +188,7 @@ export class ShellRowStore {
       await mustKnowEncodings(this.#opened.rows, flags, verb, value === undefined ? 'keys' : 'rows');
       this.#knowsEncodings = value !== undefined;
     }
+    mustKnowIfDefined(flags, verb);
     const stored = keys.map((key) => codec.storedKey(key));
     await refuseRawWrites(this.#opened.rows, flags, value === undefined ? 'delete' : 'put', stored);
     await this.#scope.mustStayPlain();

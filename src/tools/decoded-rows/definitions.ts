@@ -55,8 +55,8 @@ export async function withDefinition<F extends FormatFlags>(
 }
 
 /**
- * A role may have a grant of only the rows of a plain collection. It cannot read a definition, so every collection is
- * plain for it.
+ * A role may have a grant of only the rows of a plain collection. It cannot read a definition, so its reads take every
+ * collection for a plain one.
  */
 export async function readDefinition(
   source: DefinitionSource,
@@ -88,16 +88,16 @@ export function plainCheckOf(source: DefinitionSource, flags: ViewFlags): () => 
 }
 
 /**
- * Warns the user of a writing command who may not read the definition. The command cannot refuse, because such a role
- * may write to a plain collection. `flags` come from `withDefinition`.
+ * Refuses a write by a user who may not read the definition, unless that user has stated that the collection is plain.
+ * In a defined collection, a plain delete would miss its row, and a plain row would make the next `define` fail. Rows
+ * under the plain prefix prove nothing, because they may be such stray rows. `flags` come from `withDefinition`.
+ * @throws NokvError NOKV_DENIED
  */
-export function warnIfDenied(flags: ViewFlags, onWarning: (text: string) => void): void {
-  if (flags.isDefinitionDenied !== true) return;
-  onWarning(
-    `you may not read whether the collection ${formatPath(flags.collection ?? [])} is defined, so it is treated as plain. ` +
-      'If it is defined, this command does not reach its rows, and a new row makes the next define fail. ' +
-      'Ask an administrator to run "nokv role grant --collection"',
-  );
+export function mustKnowIfDefined(flags: ViewFlags, verb: string): void {
+  if (flags['assume-plain'] === true) return;
+  const alternative =
+    '. If no program opens the collection with define, give --assume-plain to put, del, import or shell';
+  mustKnowDefinition(flags, verb, alternative);
 }
 
 /**

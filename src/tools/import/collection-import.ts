@@ -6,7 +6,7 @@
 import { hasCode, NokvError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
 import type { ViewFlags } from '../decoded-rows/app-view.js';
-import { definedWriterOf, definitionChanged, warnIfDenied } from '../decoded-rows/definitions.js';
+import { definedWriterOf, definitionChanged, mustKnowIfDefined } from '../decoded-rows/definitions.js';
 import { openRowCodec } from '../decoded-rows/open-view.js';
 import { mustKnowEncodings, namesNothing, withEncodings } from '../decoded-rows/recorded-encodings.js';
 import type { Allowance } from '../json-lines/import-format.js';
@@ -52,6 +52,7 @@ export async function flagsOfImport<F extends RowPlace & CollectionImportFlags>(
   try {
     const known = store === undefined ? flags : await withEncodings(store, flags);
     await mustKnowEncodings(store, known, 'import', 'rows');
+    mustKnowIfDefined(known, 'import');
     return known;
   } finally {
     await store?.close();
@@ -120,7 +121,7 @@ export async function openCollectionImport(
   if (!isDefined) {
     const known = namesNothing(flags) ? flags : await withEncodings(store, flags);
     if (known.isDefined === true) throw definitionChanged(flags);
-    warnIfDenied(known, onWarning);
+    mustKnowIfDefined(known, 'import');
     if (flags.merge !== true && flags['dry-run'] !== true) return { options: {} };
   }
   const [{ ImportWriter }, { ImportPreview }, { keysAt }] = await Promise.all([

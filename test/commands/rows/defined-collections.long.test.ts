@@ -375,20 +375,31 @@ it('says that access is denied if a filter or an index needs a definition that t
   }
 });
 
-it('warns before it writes to a collection whose definition the user may not read', async () => {
+it('writes to a collection whose definition the user may not read only with --assume-plain', async () => {
   const { home, raw } = await shop('a workdir');
   const file = join(home, 'plain.jsonl');
   writeFileSync(file, '{"key":"k","value":"v"}\n');
-  for (const [command, line] of [
+  const stored = async () => (await raw(Export, '')).stdout;
+  const denied = async (command: Runnable, line: string, ...words: string[]) => {
+    const get = vi.spyOn(DbRows.prototype, 'get');
+    get.mockRejectedValueOnce(new NokvError('NOKV_DENIED', 'Permission denied'));
+    return raw(command, `${line} --key-encoding bytes --value-encoding bytes`, ...words);
+  };
+  for (const [command, line, ...words] of [
     [Import, file],
     [Del, 'k'],
     [Put, 'k v'],
     [Del, '--prefix k --yes'],
-    [Shell, '-e count'],
+    [Shell, '', '-e', 'put k v'],
+    [Shell, '', '-e', 'begin', '-e', 'del k', '-e', 'commit'],
   ] as const) {
-    const get = vi.spyOn(DbRows.prototype, 'get');
-    get.mockRejectedValueOnce(new NokvError('NOKV_DENIED', 'Permission denied'));
-    const answer = await raw(command, `${line} --collection plain --key-encoding bytes --value-encoding bytes`);
-    expectFailure(answer, 0, 'warning: you may not read whether the collection plain is defined');
+    const before = await stored();
+    const refused = await denied(command, `${line} --collection users`, ...words);
+    expectFailure(refused, 10, 'access to the definition of the collection users is denied');
+    expectFailure(refused, 10, '--assume-plain');
+    expect(await stored()).toBe(before);
+    const stated = await denied(command, `${line} --collection plain --assume-plain`, ...words);
+    expect([stated.status, stated.stderr]).toEqual([0, expect.not.stringContaining('warning')]);
   }
+  expect((await denied(Shell, '--collection plain -e count')).status).toBe(0);
 });

@@ -59,7 +59,8 @@ it.runIf(hasPosix())('an operator adds users, and rotates the secret with SIGHUP
   // This prefix covers the rows of the collection n, but not the key of its definition.
   expect(run('role grant orders ffff6eff --key-format hex --access read-write').status).toBe(0);
   expect(run('put tea 1 --collection n', asApp).stderr).toContain('you may not read the encodings');
-  expect(run('put tea 1 --collection n --value-encoding bytes', asApp).status).toBe(0);
+  expect(run('put tea 1 --collection n --value-encoding bytes', asApp).stderr).toContain('--assume-plain');
+  expect(run('put tea 1 --collection n --value-encoding bytes --assume-plain', asApp).status).toBe(0);
   expect(run('get tea --collection n', asApp).stdout).toBe('1');
   const denied = run('user list', asApp);
   expect([denied.status, denied.stderr]).toEqual([10, expect.stringContaining('needs the role admin')]);

@@ -12,7 +12,7 @@ import type { ByteTransaction } from '../../../library/indexes/host.js';
 import { hostOf } from '../../../library/indexes/tools/tools.js';
 import { fixedExpiry } from '../../../library/indexes/write/writes.js';
 import { isHead } from '../../../redis/rows/head.js';
-import { definedWriterOf, plainCheckOf } from '../../../tools/decoded-rows/definitions.js';
+import { definedWriterOf, mustKnowIfDefined, plainCheckOf } from '../../../tools/decoded-rows/definitions.js';
 import { placeOf, type RowStore } from '../../../tools/row-store/row-store.js';
 import { cut } from '../shared/json-tree.js';
 import { VALUE_BYTES_MAX } from '../shared/limits.js';
@@ -300,6 +300,8 @@ async function apply(
       if (refusal !== undefined) throw refusal;
       return { before, after };
     }
+    // A change of an existing row reaches the row that the page shows, and adds no stray row.
+    if (before === undefined) mustKnowIfDefined(table.flags, 'add the row');
     // Within the transaction, this read also makes a concurrent `define` conflict with the write.
     await plainCheckOf({ get: async (at) => transaction.getEntry(at) }, table.flags)();
     if (after === undefined) transaction.del(key);
