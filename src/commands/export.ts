@@ -85,7 +85,7 @@ export default class Export extends BaseCommand<typeof Export> {
     }),
     'skip-missing': toggle({
       description:
-        'export what is there, although the collection is unknown or a store lacks key ranges or transactions',
+        'export what is there, although the collection is unknown, a store lacks key ranges or transactions, or PD had an outage',
       env: 'NOKV_EXPORT_SKIP_MISSING',
     }),
     'skip-damaged': toggle({

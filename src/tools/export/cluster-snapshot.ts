@@ -2,7 +2,7 @@
 
 import { familyOf, REPLICATED_SYSTEM_FAMILY } from '../../base/arguments/families.js';
 import type { Env } from '../../base/env.js';
-import { TimeoutError } from '../../base/errors.js';
+import { NokvError, TimeoutError } from '../../base/errors.js';
 import { isEmptyRange } from '../../base/key-range.js';
 import { lastTimestampOf } from '../../base/time/timestamp.js';
 import type { Result } from '../../cluster/rpc/messages/calls.js';
@@ -23,10 +23,17 @@ export class ClusterRowSnapshot implements RowSnapshot {
   isByRegion = false;
   readonly #cluster: ReachedCluster;
   readonly #hold: HistoryHold | undefined;
+  readonly #allowsByRegion: boolean;
   /** Without a hold, the first response that has rows names the snapshot. */
   #at: ReadSnapshot | undefined;
 
-  private constructor(cluster: ReachedCluster, hold: HistoryHold | undefined, at: ReadSnapshot | undefined) {
+  private constructor(
+    cluster: ReachedCluster,
+    hold: HistoryHold | undefined,
+    at: ReadSnapshot | undefined,
+    allowsByRegion = false,
+  ) {
+    this.#allowsByRegion = allowsByRegion;
     this.#cluster = cluster;
     this.#hold = hold;
     this.#at = at;
@@ -35,16 +42,22 @@ export class ClusterRowSnapshot implements RowSnapshot {
   /**
    * Takes the snapshot of the present or of `asOf`, and takes ownership of `cluster`. If PD does not answer, the
    * snapshot is not held. The rows of one region can then still be read, for as long as the history window lasts.
+   * Without `allowsByRegion`, a scan rejects with NokvError NOKV_CHANGED instead of reading region by region.
    * @throws (rejects) as `holdHistory`
    */
-  static async open(env: Env, cluster: ReachedCluster, asOf?: number): Promise<ClusterRowSnapshot> {
+  static async open(
+    env: Env,
+    cluster: ReachedCluster,
+    asOf?: number,
+    allowsByRegion = false,
+  ): Promise<ClusterRowSnapshot> {
     const { calls } = cluster;
     // A single region serves a wall time also if PD was down then, but refuses the timestamp of that time.
     const past = asOf === undefined ? undefined : atWallTime(asOf);
     let hold: HistoryHold | undefined;
     try {
       hold = await holdHistory(env, calls, { asOf, isChecked: false });
-      return new ClusterRowSnapshot(cluster, hold, past ?? (await endOfMillisecond(calls, hold.at)));
+      return new ClusterRowSnapshot(cluster, hold, past ?? (await endOfMillisecond(calls, hold.at)), allowsByRegion);
     } catch (error) {
       hold?.release();
       const unheld = new ClusterRowSnapshot(cluster, undefined, past);
@@ -98,6 +111,8 @@ export class ClusterRowSnapshot implements RowSnapshot {
     const at = atWallTime((this.#hold as HistoryHold).wallMs);
     for (let { start } = call; ;) {
       const page = await scanInRegion(this.#cluster.nodes.routes, { ...call, start, at }, run);
+      // The region has served the wall time, so the cause of its refusal was an outage, and not the snapshot's age.
+      if (!this.#allowsByRegion) throw noCommonSnapshot();
       this.isByRegion = true;
       start = page.end;
       const isEnd = page.isEnd && (start === undefined || isEmptyRange({ start, end: call.end }));
@@ -110,6 +125,18 @@ export class ClusterRowSnapshot implements RowSnapshot {
     await this.#cluster.calls.close();
     this.#cluster.nodes.close();
   }
+}
+
+function noCommonSnapshot(): NokvError {
+  return new NokvError(
+    'NOKV_CHANGED',
+    'Cannot export: after an outage of PD, the regions have no common snapshot of that time',
+    {
+      hint:
+        'Run the export again, without --as-of or with another time. To read the regions one by one, give --skip-missing; ' +
+        'the export may then have a write and lack an earlier one in another region',
+    },
+  );
 }
 
 /**

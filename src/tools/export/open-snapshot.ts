@@ -20,7 +20,7 @@ export interface ExportSource extends RowSnapshot {
  * The cluster's modules are loaded lazily, so that the export of an embedded database starts quickly. @throws as
  * `openRowsToRead`
  */
-export async function openSnapshot(place: RowPlace): Promise<ExportSource> {
+export async function openSnapshot(place: RowPlace & { readonly 'skip-missing'?: boolean }): Promise<ExportSource> {
   const env = createNodeEnv();
   if (place.cluster !== undefined) {
     const [{ credentialsOf }, { reachCluster }, { ClusterRowSnapshot }] = await Promise.all([
@@ -28,7 +28,8 @@ export async function openSnapshot(place: RowPlace): Promise<ExportSource> {
       import('../../library/client/reach-cluster.js'),
       import('./cluster-snapshot.js'),
     ]);
-    return ClusterRowSnapshot.open(env, await reachCluster(env, place.cluster, credentialsOf(place)), place['as-of']);
+    const cluster = await reachCluster(env, place.cluster, credentialsOf(place));
+    return ClusterRowSnapshot.open(env, cluster, place['as-of'], place['skip-missing']);
   }
   // This open comes first, because its errors explain what is wrong with a workdir.
   const rows = await openRowsToRead(place);

@@ -54,10 +54,11 @@ it.each([[[]], [['n']]])('keeps its snapshot beyond the history window, with reg
   ]);
 });
 
-it('continues region by region if outages of PD enclose its snapshot', async () => {
+it('reads region by region only on request if outages of PD enclose its snapshot', async () => {
   const world = await startCluster({ cuts: ['g', 'n'], stores: [1], times: TIMES });
   const [db, env] = [await world.connect(), world.clientEnv()];
-  const open = async (asOf?: number) => ClusterRowSnapshot.open(env, await reachCluster(env, world.addresses), asOf);
+  const open = async (asOf?: number, allowsByRegion = true) =>
+    ClusterRowSnapshot.open(env, await reachCluster(env, world.addresses), asOf, allowsByRegion);
   const writeWithoutPd = async (value: string) => {
     world.kill('pd');
     await world.settled(db.put('z', value));
@@ -68,8 +69,17 @@ it('continues region by region if outages of PD enclose its snapshot', async () 
   await writeWithoutPd('1');
   const [asOf, present] = [env.clock.nowMs(), await world.settled(open())];
   expect([await world.settled(rowsOf(present.scan({}))), present.isByRegion]).toEqual(['a=1 y=1 z=1', false]);
+  const strict = await world.settled(open(undefined, false));
   await world.pass(100);
   await writeWithoutPd('2');
+  for (const snapshot of [strict, await world.settled(open(asOf, false))]) {
+    await expect(world.settled(rowsOf(snapshot.scan({})))).rejects.toMatchObject({
+      code: 'NOKV_CHANGED',
+      hint: expect.stringContaining('--skip-missing') as string,
+    });
+  }
+  const repeated = await world.settled(open(undefined, false));
+  expect(await world.settled(rowsOf(repeated.scan({})))).toBe('a=2 y=2 z=2');
   for (const snapshot of [present, await world.settled(open(asOf))]) {
     expect(await world.settled(rowsOf(snapshot.scan({})))).toBe('a=1 y=1 z=1');
     expect(await world.settled(rowsOf(snapshot.scan({ lt: 'z' })))).toBe('a=1 y=1');
