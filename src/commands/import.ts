@@ -211,9 +211,9 @@ export default class Import extends BaseCommand<typeof Import> {
         encodings,
       );
     }
-    const input = await openImportInput(source, flags, codec, format, (text) => this.caution(text));
+    const input = await openImportInput(source, flags, codec, format);
     const { name, reread } = source;
-    const reopen = reread && (() => openImportInput({ name, chunks: reread() }, flags, codec, format, () => {}));
+    const reopen = reread && (() => openImportInput({ name, chunks: reread() }, flags, codec, format));
     return { name, input, reopen, isExport, signal: this.signal, nowMs: () => Date.now() };
   }
 

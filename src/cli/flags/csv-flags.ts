@@ -73,7 +73,7 @@ const csvOnlyFlags = inGroup(GROUP, {
     allowNo: true,
   }),
   'header-line': integer({
-    description: 'number of the line that has the header (default: the first line with the key column)',
+    description: 'number of the line that has the header (default: the first line that is not blank)',
     env: 'NOKV_CSV_HEADER_LINE',
     helpValue: 'N',
     min: 1,

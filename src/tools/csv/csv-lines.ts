@@ -28,8 +28,6 @@ export interface CsvInput {
   readonly name: string;
   /** The caller ends the iterator. */
   readonly chunks: AsyncIterator<Uint8Array>;
-  /** Called if a title above the header is skipped. */
-  readonly onWarning: (text: string) => void;
   /** Called with the columns, once they are checked. */
   readonly onColumns?: (columns: Columns) => void;
 }
@@ -40,7 +38,7 @@ export interface CsvInput {
  * @throws (rejects) NokvError NOKV_INVALID if the file is not CSV, or its header does not fit the options
  */
 export async function openCsvLines(
-  { name, chunks, onWarning, onColumns }: CsvInput,
+  { name, chunks, onColumns }: CsvInput,
   options: CsvOptions,
   parts: CsvParts,
 ): Promise<AsyncIterable<Uint8Array>> {
@@ -49,9 +47,6 @@ export async function openCsvLines(
   const layout = findLayout(head, options, name);
   if (layout === undefined) return resumed(new Uint8Array(0), bytes);
   const { delimiter, start, line } = layout;
-  if (layout.hasTitle && options.headerLine === undefined) {
-    onWarning(`the header is in line ${line}; the lines above it are skipped`);
-  }
   const batches = readRecords(resumed(head.subarray(start), bytes), layout, line, name, options.columns?.length);
   const first = [...((await batches.next()).value ?? [])];
   let [names, where, skipped] = [options.columns, '--columns', line - 1];

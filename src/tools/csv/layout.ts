@@ -1,8 +1,9 @@
 /**
  * Finds the delimiter of a CSV file and the line at which its table begins. The header is the first line that has the
- * key columns under one of the usual delimiters. This also skips the title that a spreadsheet may have above its table.
- * A title may itself contain the name of the key column, so a later line replaces the first one if the table below
- * agrees with it.
+ * key columns under one of the usual delimiters. Lines above it may be the title of a spreadsheet, but no rule can tell
+ * a title from rows, so they are skipped only if the user names the header's line. The refusal proposes that line. A
+ * title may itself contain the name of the key column, so a later line replaces the first one if the table below agrees
+ * with it.
  */
 
 import { parse } from 'csv-parse/sync';
@@ -28,8 +29,6 @@ export interface CsvLayout extends Dialect {
   /** The offset and the number of the header line, or of the first row if the file has no header. */
   readonly start: number;
   readonly line: number;
-  /** True if lines with text precede the header. */
-  readonly hasTitle: boolean;
 }
 
 /** One line, as it reads with one delimiter. */
@@ -39,7 +38,7 @@ interface Reading extends CsvLayout {
 
 /**
  * `head` is the start of the file. Returns undefined if it is blank.
- * @throws NokvError NOKV_INVALID if it has no header, or two lines that could be the header
+ * @throws NokvError NOKV_INVALID if it has no header, two lines that could be the header, or text above the header
  */
 export function findLayout(head: Buffer, options: CsvOptions, name: string): CsvLayout | undefined {
   const { columns, hasQuotes, headerLine } = options;
@@ -63,7 +62,7 @@ export function findLayout(head: Buffer, options: CsvOptions, name: string): Csv
       const isSpaced = columns === undefined && later.length > 0 && later.every((name) => name.startsWith(' '));
       const dialect = { delimiter, isSpaced, hasQuotes };
       const cells = firstRecord(head.subarray(start, HEAD_BYTES), dialect);
-      return { ...dialect, start, line, hasTitle: count > 1, cells };
+      return { ...dialect, start, line, cells };
     });
     if (columns !== undefined) return firstRow(readings, columns.length, name);
     const header = widest(readings.filter((reading) => isHeader(reading, seen, options)));
@@ -76,6 +75,7 @@ export function findLayout(head: Buffer, options: CsvOptions, name: string): Csv
     const header = headers.reduce((first, later) => (isTitle(first, later, seen) ? later : first));
     const row = readingBelow(header, seen);
     if (row !== undefined && namesKeyColumns(row, options)) throw twoHeaders(header.line, row.line, name);
+    if (seen.some((above) => above.line < header.line)) throw textAboveHeader(header.line, name);
     return header;
   }
   if (seen.length === 0 && head.length < HEAD_BYTES && headerLine === undefined) return undefined;
@@ -95,6 +95,14 @@ function mustBeUtf8(content: string, line: number, source: string): void {
   if (textOfCells([content]) !== undefined) return;
   throw new NokvError('NOKV_INVALID', `Cannot import line ${line} of ${source}: ${NOT_UTF8}`, {
     hint: 'Excel writes UTF-8 if you save the sheet as "CSV UTF-8"',
+    details: { source, line },
+  });
+}
+
+function textAboveHeader(line: number, source: string): NokvError {
+  const message = `Cannot import ${source}: the header is in line ${line}, and the lines above it may be rows`;
+  return new NokvError('NOKV_INVALID', message, {
+    hint: `Give --header-line ${line} to leave out those lines, or move the header to the top of the file`,
     details: { source, line },
   });
 }

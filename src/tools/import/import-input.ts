@@ -49,7 +49,6 @@ export async function openImportInput(
   flags: InputFlags,
   codec: RowCodec,
   format: CsvOptions | ObjectFields | undefined,
-  onWarning: (text: string) => void,
 ): Promise<ImportInput> {
   const isObjects = format !== undefined && 'keyFields' in format;
   const optionsOf = (parse: typeof parseLine): ImportInput['options'] => ({
@@ -77,7 +76,7 @@ export async function openImportInput(
   try {
     let header: Pick<ImportInput, 'table' | 'fields'> = {};
     const onColumns = (table: Columns): void => void (header = { table, fields: table.fields });
-    const lines = await openCsvLines({ name, chunks: counted, onWarning, onColumns }, format, {
+    const lines = await openCsvLines({ name, chunks: counted, onColumns }, format, {
       isKeyJson: codec.isKeyJson === true,
       isValueJson: codec.isValueJson === true,
       hasKeyDates: keepsTypes(flags['key-encoding']),

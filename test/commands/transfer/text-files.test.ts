@@ -57,7 +57,7 @@ it('does not apply the variable for the charset of CSV to JSON Lines', async () 
 
 it('takes the format from the extension, whatever the first line is', async () => {
   const [title, row] = ['{"draft"}\nkey,value\na,1\n', '{"key":"a","value":"1"}\n'];
-  expect(await imported('f.csv', title)).toEqual(['1']);
+  expect(await imported('f.csv', title, '--header-line', '2')).toEqual(['1']);
   expect(await imported('f.csv', row)).toContain('--format jsonl');
   expect(await imported('f.csv', row, '--format', 'jsonl')).toEqual(['1']);
   expect(await imported('f.jsonl', '# rows\n{"id":1}\n', '--key-column', 'id', '--skip-bad')).toEqual(['{"id":1}']);

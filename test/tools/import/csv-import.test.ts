@@ -44,7 +44,7 @@ interface Settings {
   readonly chunkBytes?: number;
 }
 
-/** Returns the rows as the codec shows them, and the warnings and bad lines. */
+/** Returns the rows as the codec shows them, and the bad lines. */
 async function imported(file: string | Buffer, csv: CsvOptions | ObjectFields | undefined, settings: Settings = {}) {
   const { flags = {}, store = new MapStore(), isSkippingBad = false, chunkBytes = 7 } = settings;
   const bytes = Buffer.from(file);
@@ -53,9 +53,7 @@ async function imported(file: string | Buffer, csv: CsvOptions | ObjectFields | 
   );
   const codec = await openRowCodec(flags);
   const notes: string[] = [];
-  const input = await openImportInput({ name: 'f', chunks: Readable.from(chunks) }, flags, codec, csv, (text) =>
-    notes.push(text),
-  );
+  const input = await openImportInput({ name: 'f', chunks: Readable.from(chunks) }, flags, codec, csv);
   const { from } = await importLines(store, input.lines, {
     ...input.options,
     source: 'f',
@@ -90,13 +88,25 @@ it.each<[string, string | Buffer]>([
   ['no last line end', PLAIN.trimEnd()],
   ['empty rows', `\n,,\n${PLAIN},,\n\n , ,\n\x1a`],
   ['empty columns', withEnds(',,\n')],
-  ['a title', `Stock,,\nas of May\n\n${PLAIN}`],
-  ['a title that is the name of the key column', `ID\n${PLAIN}`],
-  ['a padded title that names the key column', `Sorted by,ID,\nas of,May,\n${PLAIN}`],
-  ['a title with another delimiter', `Stock;ID;May;2026\n${PLAIN}`],
   ['an empty first column', `,${withEnds('\n,')}`],
 ])('reads the same rows from a file with %s', async (_, file) => {
   expect((await imported(file, BY_ID)).rows).toEqual(ROWS);
+});
+
+it.each<[string, string, number]>([
+  ['rows', '1,a\n2,b\n', 3],
+  ['a title', 'Stock,,\nas of May\n\n', 4],
+  ['a title that is the name of the key column', 'ID\n', 2],
+  ['a padded title that names the key column', 'Sorted by,ID,\nas of,May,\n', 3],
+  ['a title with another delimiter', 'Stock;ID;May;2026\n', 2],
+])('skips %s above the header only on request', async (_, above, headerLine) => {
+  const store = new MapStore();
+  await expect(imported(above + PLAIN, BY_ID, { store, isSkippingBad: true })).rejects.toMatchObject({
+    code: 'NOKV_INVALID',
+    hint: expect.stringContaining(`--header-line ${headerLine} `) as string,
+  });
+  expect(store.rows.size).toBe(0);
+  expect(await imported(above + PLAIN, { ...BY_ID, headerLine })).toMatchObject({ rows: ROWS, notes: [] });
 });
 
 it('finds the delimiter by the key column, and never mistakes a row for the header', async () => {
@@ -121,7 +131,7 @@ it('keeps the header if the cells below it are lists that name the key column', 
       'b {"id":"b","n":"1|2|3"}',
     ]);
   }
-  expect((await imported('ID\nid;n\na;1\n', BY_ID)).rows).toEqual(['a {"id":"a","n":"1"}']);
+  await expect(imported('ID\nid;n\na;1\n', BY_ID)).rejects.toThrow('the header is in line 2');
 });
 
 it('refuses a file whose first row could be the header below a title', async () => {
