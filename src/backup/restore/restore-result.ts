@@ -20,6 +20,8 @@ export interface RestoredBackup extends BackupInfo {
    * operator.
    */
   readonly warning?: string;
+  /** Present if the backup is of a cluster that had users, which the workdir has not received. */
+  readonly usersLeftOut?: true;
   /** Present if an earlier call had finished this restore, so that nothing was written. */
   readonly wasRestored?: true;
 }

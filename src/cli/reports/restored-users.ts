@@ -1,4 +1,4 @@
-/** Describes what the restore into a cluster has done about the users and roles. */
+/** Describes what a restore has done about the users and roles. */
 
 import { formatCountOf } from '../../base/text/units.js';
 import type { RestoredUsers } from '../../tools/cluster-backup/restore/restore-users.js';
@@ -11,6 +11,8 @@ export function restoredUsersText(users: RestoredUsers): string {
     }
     case 'kept':
       return 'the cluster keeps the users that it had, in place of those of the backup';
+    case 'left-out':
+      return 'the workdir has none of the users of the cluster; set a password or add users before a gateway serves it';
     case 'not-readable':
       return 'the backup has no users or roles, because it was taken without the role admin; run "nokv user import"';
     case 'not-recorded':

@@ -78,7 +78,8 @@ export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
       default: '.',
     }),
     users: toggle({
-      description: 'with --cluster, restore the users and roles too; a cluster without a secret cannot take them',
+      description:
+        'restore the users and roles too; a cluster without a secret cannot take them, nor a workdir those of a cluster',
       env: 'NOKV_RESTORE_USERS',
       default: true,
       allowNo: true,
@@ -121,12 +122,7 @@ export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
 
   async #restore(from: string, options: RestoreOptions): Promise<RestoredCluster> {
     const { to, users, 'staging-dir': stagingDirectory } = this.flags;
-    if (to !== undefined && !users) {
-      throw new NokvError('NOKV_INVALID', 'Cannot use --no-users without --cluster', {
-        hint: 'Restore the workdir, and remove its users with "nokv user remove --workdir DIR"',
-      });
-    }
-    if (to !== undefined) return restoreBackup(from, to, options);
+    if (to !== undefined) return restoreBackup(from, to, { ...options, users });
     const { restoreClusterAt } = await import('../../tools/cluster-backup/cluster-backups.js');
     return restoreClusterAt(this.flags, from, { ...options, users, stagingDirectory });
   }
@@ -150,7 +146,16 @@ export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
   }
 }
 
-function reportOf({ atMs, compared, wasRestored, warning, users, ...backup }: RestoredCluster): RestoreReport {
+function reportOf({
+  atMs,
+  compared,
+  wasRestored,
+  warning,
+  users: own,
+  usersLeftOut,
+  ...backup
+}: RestoredCluster): RestoreReport {
+  const users: RestoredUsers | undefined = usersLeftOut ? { outcome: 'left-out' } : own;
   return {
     ...reportedBackup(backup),
     ...(atMs === undefined ? {} : { at: new Date(atMs).toISOString() }),

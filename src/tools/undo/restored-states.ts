@@ -111,7 +111,9 @@ export function withRestorer<T>(
     checkDoubt(joinWarnings(originDoubtOf(backup), log?.warning, doubt));
     onChosen?.(backup.id);
     const workdir = env.fs.join(directory, `state-${opened.length}`);
-    const { warning } = await restoreWith(env, target, workdir, { ...options, id: backup.id });
+    // No gateway serves this temporary workdir, so it does not need the users of a cluster.
+    const users = backup.kind !== 'cluster';
+    const { warning } = await restoreWith(env, target, workdir, { ...options, id: backup.id, users });
     // Only the replay of the log finds a hole.
     if (log !== undefined && warning !== log.warning) checkDoubt(warning);
     const db = await openStaged(env, workdir, backup.id);

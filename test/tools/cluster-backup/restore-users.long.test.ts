@@ -3,6 +3,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { followBackup } from '../../../src/backup/log/follow-database.js';
 import { openBorrowing } from '../../../src/backup/restore/database-sink.js';
+import { type RestoreOptions, restoreWith } from '../../../src/backup/restore/restore-workdir.js';
 import { isOwnName } from '../../../src/backup/target/own-names.js';
 import { claimTarget, openTarget } from '../../../src/backup/target/target.js';
 import { CATALOG_KEY, encodeCatalog } from '../../../src/base/auth/catalog-codec.js';
@@ -55,7 +56,8 @@ async function source(accounts: Parameters<SecuredWorld['addAccounts']>[0] | und
     }
     return destination;
   };
-  return { world, backUp, follow, copyTo };
+  const toWorkdir = (options?: RestoreOptions) => world.settled(restoreWith(env, '/backups', '/restored', options));
+  return { world, env, backUp, follow, copyTo, toWorkdir };
 }
 
 async function destinationOf(world: SimulatedCluster) {
@@ -163,6 +165,28 @@ describe('the change log of a cluster', () => {
   });
 });
 
+describe('the restore of a cluster into a workdir', () => {
+  it.each(['an administrator', 'a reader', 'a follower'])('leaves out the users of %s only on request', async (by) => {
+    const { world, env, backUp, follow, toWorkdir } = await source(by === 'a follower' ? undefined : ACCOUNTS);
+    if (by === 'a follower') {
+      const follower = await follow(AS_NODE);
+      await world.addAccounts(ACCOUNTS);
+      await world.settled(follower.stop());
+    } else {
+      await backUp(by === 'a reader' ? credentialsOf('reader') : AS_NODE);
+    }
+    await expect(toWorkdir()).rejects.toMatchObject(NO_SECRET);
+    expect(env.fs.stat('/restored')).toBeUndefined();
+    expect(await toWorkdir({ users: false })).toMatchObject({ usersLeftOut: true, compared: { rows: 1 } });
+  });
+
+  it('needs no option if the cluster had no users', async () => {
+    const { backUp, toWorkdir } = await source(undefined);
+    await backUp(AS_NODE);
+    expect(await toWorkdir()).not.toHaveProperty('usersLeftOut');
+  });
+});
+
 describe('the backup of a workdir with users', () => {
   async function withBackup(world: SimulatedCluster) {
     const destination = await destinationOf(world);
@@ -186,6 +210,14 @@ describe('the backup of a workdir with users', () => {
     await expect(restore({ at: 'latest' })).rejects.toThrow('killed');
     expect((await restore({ at: 'latest' })).users).toMatchObject({ outcome: 'restored', users: 1 });
     expect(await rowAs(fresh, 'app')).toBe('row');
+  });
+
+  it('cannot be restored into a workdir without them', async () => {
+    const fresh = await open();
+    const { env } = await withBackup(fresh);
+    await expect(fresh.settled(restoreWith(env, '/backups', '/restored', { users: false }))).rejects.toMatchObject({
+      hint: expect.stringContaining('nokv user remove') as string,
+    });
   });
 
   it('is refused by a cluster without a secret', async () => {

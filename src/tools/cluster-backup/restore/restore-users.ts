@@ -18,12 +18,13 @@ import { changeCatalog, readCatalog } from '../../../library/client/admin/users.
  *
  *   restored      the cluster has those of the full backup, or those of the change log
  *   kept          the cluster had users already, and keeps them
+ *   left-out      the destination is a workdir, which cannot take the users of a cluster
  *   not-readable  the source had users, which the caller of the backup was not allowed to read
  *   not-recorded  a release up to 0.10.0 took the backup, which says nothing about users
  */
 export type RestoredUsers =
   | { readonly outcome: 'restored'; readonly users: number; readonly roles: number; readonly from: 'backup' | 'log' }
-  | { readonly outcome: 'kept' | 'not-readable' | 'not-recorded' };
+  | { readonly outcome: 'kept' | 'left-out' | 'not-readable' | 'not-recorded' };
 
 const hasEntries = ({ users, roles }: Catalog): boolean => users.length + roles.length > 0;
 
