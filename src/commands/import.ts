@@ -122,7 +122,8 @@ export default class Import extends BaseCommand<typeof Import> {
       env: 'NOKV_IMPORT_MERGE',
     }),
     replace: toggle({
-      description: 'replace whole rows, even if they lose fields that the file lacks or leaves empty',
+      description:
+        'replace whole rows, even if they lose their expiry time, or fields that the file lacks or leaves empty',
       env: 'NOKV_IMPORT_REPLACE',
     }),
     allow: option({

@@ -17,6 +17,8 @@ export interface CheckedRow {
   readonly line: number;
   readonly key: Uint8Array;
   readonly value: ParsedRow['value'];
+  /** True if the line states an expiry time, which may be 0 for none. */
+  readonly hasExpiry: boolean;
 }
 
 /** `problem` is a clause, and `fix` names the flags. Neither quotes a value, because a value may be a secret. */
@@ -113,7 +115,7 @@ export class ImportCheck {
         if (found !== 'new' && !allowsRepeatedKeys) {
           refusal = { line, ...this.#objectionTo(key, found) };
         } else if (judge !== undefined && !(skipsRepeats && found === 'repeated')) {
-          rows.push({ line, key, value: row.value });
+          rows.push({ line, key, value: row.value, hasExpiry: row.expiresAt > 0 || row.isPermanent === true });
         }
       }
     }

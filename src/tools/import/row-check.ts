@@ -86,11 +86,13 @@ export class RowCheck {
       const values = await this.#read(some.map(({ key }) => key));
       if (values === undefined && !isReplacing) return { line: some[0]?.line ?? 0, ...UNREADABLE };
       const twin = values && comparesCase ? await this.#firstTwin(some, values, seen) : undefined;
+      const expiring = values && (await this.#firstLostExpiry(some, values));
       for (const [i, row] of some.entries()) {
         if (row.line === twin?.line) return twin;
         let verdict: Verdict;
         while ((verdict = this.#judgeRow(row, values?.[i])) === UNSURE) await this.#shape.readMore();
         if (verdict !== undefined) return { line: row.line, ...verdict };
+        if (row.line === expiring?.line) return expiring;
       }
       const bytes = (values ?? []).reduce((sum, value) => sum + (value?.length ?? 0), 0);
       count = bytes < READ_BYTES ? Math.min(2 * count, READ_KEYS_MAX) : Math.ceil(count / 2);
@@ -360,6 +362,26 @@ export class RowCheck {
       );
     }
     return verdict;
+  }
+
+  /** Finds the first line that would make an expiring row permanent without saying so. */
+  async #firstLostExpiry(
+    rows: readonly CheckedRow[],
+    values: readonly (Uint8Array | undefined)[],
+  ): Promise<LineRefusal | undefined> {
+    const { merger, isReplacing, flags } = this.#rules;
+    if (merger !== undefined || isReplacing) return undefined;
+    const replacing = rows.filter((row, i) => !row.hasExpiry && values[i] !== undefined);
+    const keys = replacing.map(({ key }) => key);
+    const expiries = (await this.#store.notes?.expiriesOf(keys, flags['column-family'] ?? 'default')) ?? [];
+    const row = replacing[expiries.findIndex((expiresAt) => expiresAt > 0)];
+    if (row === undefined) return undefined;
+    const keep = flags.collection === undefined ? 'Add expires_at to the line' : 'Give --merge';
+    return {
+      line: row.line,
+      problem: 'it would remove the expiry time of the stored row',
+      fix: `${keep} to keep that time, or give --replace to replace whole rows`,
+    };
   }
 
   /** Finds the first new key that is stored in lower or upper case, unless the source has that spelling too. */

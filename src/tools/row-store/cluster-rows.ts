@@ -36,6 +36,8 @@ export class ClusterRows implements RowStore {
         return found.filter((value) => value !== undefined);
       },
       valuesOf: (keys, columnFamily) => client.getMany(keys, { columnFamily }),
+      expiriesOf: (keys, columnFamily) =>
+        Promise.all(keys.map(async (key) => (await client.getEntry(key, { columnFamily }))?.expiresAt ?? 0)),
       // There is nothing to flush, because an acknowledged write is already synced.
       flush: () => Promise.resolve(),
     };

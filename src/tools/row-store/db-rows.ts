@@ -35,6 +35,8 @@ export class DbRows implements RowStore {
         return Promise.resolve(found.filter((value) => value !== undefined));
       },
       valuesOf: (keys, columnFamily) => Promise.resolve(db.getMany(keys, { columnFamily })),
+      expiriesOf: (keys, columnFamily) =>
+        Promise.all(keys.map(async (key) => (await this.get(key, { columnFamily }))?.expiresAt ?? 0)),
       flush: () => db.flush(),
     };
   }

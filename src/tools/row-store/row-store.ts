@@ -79,6 +79,8 @@ export interface ImportNotes {
   read(keys: readonly string[]): Promise<Uint8Array[]>;
   /** Returns the current values of imported rows, in the order of their keys. */
   valuesOf(keys: readonly Uint8Array[], columnFamily: FamilyName): Promise<(Uint8Array | undefined)[]>;
+  /** Returns the expiry times of rows, in the order of their keys. A row that is permanent or absent has 0. */
+  expiriesOf(keys: readonly Uint8Array[], columnFamily: FamilyName): Promise<number[]>;
   /** Flushes the imported data, so that the next open does not have to replay it from the WAL. */
   flush(): Promise<void>;
 }

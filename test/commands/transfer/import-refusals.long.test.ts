@@ -157,3 +157,27 @@ it('replaces whole rows from an export without encodings, but takes no key twice
   expect(await plain(line, '')).toMatchObject({ status: 0 });
   expect(await program(async (db) => String(await db.get('k', { valueEncoding: 'utf8' })))).toBe('{"a":3}');
 });
+
+it.each(['a workdir', 'a cluster'] as const)('removes an expiry time in %s only on request', async (shape) => {
+  const { home, target, program } = await commandTarget(shape);
+  const [file, expiresAt] = [join(home, 'rows'), 9e12];
+  const options = { keyEncoding: 'utf8', valueEncoding: 'json' } as const;
+  const line = (more: string): string => `{"key":"a","value":{"id":"a"}${more}}\n`;
+  for (const [text, flags, status, expected] of [
+    ['id\nn\na\n', '--key-column id', 2, expiresAt],
+    [line(''), '', 2, expiresAt],
+    [line(''), '--merge', 0, expiresAt],
+    [line(''), '--replace', 0, 0],
+    [line(',"expires_at":0'), '', 0, 0],
+    [line(',"expires_at":8000000000000'), '', 0, 8e12],
+  ] as const) {
+    await program((db) => db.collection('s', options).put('a', { id: 'a' }, { expiresAt }));
+    writeFileSync(file, text);
+    const words = `--collection s ${flags}`.split(' ').filter(Boolean);
+    const answer = await runInProcess(Import, [file, ...words, ...target]);
+    expect(answer).toMatchObject(status === 0 ? { status } : refusal(/expiry time[^]*--merge[^]*--replace/));
+    expect(await program(async (db) => db.collection('s', options).getEntry('a'))).toMatchObject({
+      expiresAt: expected,
+    });
+  }
+});

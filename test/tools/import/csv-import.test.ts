@@ -20,6 +20,7 @@ class MapStore {
     read: async (keys: readonly string[]) => keys.flatMap((key) => this.#notes.get(key) ?? []),
     valuesOf: async (keys: readonly Uint8Array[]) =>
       keys.map((key) => this.rows.get(Buffer.from(key).toString('latin1'))),
+    expiriesOf: async (keys: readonly Uint8Array[]) => keys.map(() => 0),
     flush: async () => {},
   };
   largestBatch = 0;
