@@ -224,9 +224,9 @@ export default class Import extends BaseCommand<typeof Import> {
     const mustDecode = await storedRowCheckOf(store, flags);
     const mustStayPlain = plainCheckOf(store, flags);
     let needsRecord = !flags['dry-run'] && !flags['update-only'];
-    this.#defined = await this.#openDefined(store, source.name);
+    this.#defined = await this.#openDefined(store, checked);
     try {
-      const checks = await openImportChecks(store, flags, checked);
+      const checks = await openImportChecks(store, flags, checked, this.#defined);
       const { options, preview } = await openCollectionImport(store, flags, checks.merger, (text) =>
         this.caution(text),
       );
@@ -269,7 +269,7 @@ export default class Import extends BaseCommand<typeof Import> {
   }
 
   /** Only an import without --collection can name the stored keys of a defined collection. */
-  async #openDefined(store: RowStore, source: string): Promise<DefinedImport | undefined> {
+  async #openDefined(store: RowStore, { name, isExport }: CheckedSource): Promise<DefinedImport | undefined> {
     const { flags } = this;
     const openPlace = store.openPlace?.bind(store);
     if (flags.collection !== undefined || flags['column-family'] !== 'default') return undefined;
@@ -277,7 +277,8 @@ export default class Import extends BaseCommand<typeof Import> {
     const { DefinedImport } = await import('../tools/import/stored-key-import.js');
     return new DefinedImport({
       openPlace,
-      source,
+      source: name,
+      isExport,
       isSkippingBad: flags['skip-bad'],
       signal: this.signal,
       onLeftOut: (line, problem) => this.caution(`left out line ${line}: ${problem}`),

@@ -37,6 +37,8 @@ export type RowJudge = (rows: readonly CheckedRow[], seen: SeenKeys) => Promise<
 export interface ImportCheckOptions {
   readonly source: string;
   readonly parse: (reader: LineReader) => ParsedLine;
+  /** Called once for each line, in order. */
+  readonly onLine?: ((row: ParsedLine, reader: LineReader) => void) | undefined;
   /** Without it, only the keys are checked. */
   readonly judge: RowJudge | undefined;
   readonly allowsRepeatedKeys: boolean;
@@ -95,7 +97,7 @@ export class ImportCheck {
     advance: () => boolean,
     linesDone: number,
   ): Promise<(LineRefusal & { readonly offset: number }) | undefined> {
-    const { parse, judge, badLineFix, allowsRepeatedKeys, skipsRepeats } = this.#options;
+    const { parse, onLine, judge, badLineFix, allowsRepeatedKeys, skipsRepeats } = this.#options;
     const nowMs = this.#options.nowMs();
     const [rows, starts]: [CheckedRow[], number[]] = [[], [reader.offset]];
     [this.#parsed, this.#firstLine] = [[], reader.line + 1];
@@ -103,6 +105,7 @@ export class ImportCheck {
     while (refusal === undefined && advance()) {
       const row = parse(reader);
       const { line } = reader;
+      onLine?.(row, reader);
       this.#parsed.push(row);
       starts.push(reader.offset);
       if (typeof row !== 'object') continue;

@@ -10,6 +10,7 @@ import { BAD_LINE_FIX, ImportCheck, type RowJudge } from './import-check.js';
 import { type ImportInput, shownKey } from './import-input.js';
 import type { ImportOptions } from './import.js';
 import type { RowCheck } from './row-check.js';
+import type { DefinedImport } from './stored-key-import.js';
 
 export interface CheckedSource {
   readonly name: string;
@@ -42,13 +43,14 @@ export async function openImportChecks(
   store: RowStore,
   flags: CollectionImportFlags,
   source: CheckedSource,
+  defined?: DefinedImport,
 ): Promise<ImportChecks> {
   const { name, input, reopen } = source;
   const allowsRepeatedKeys = flags.allow?.includes('repeated-keys') === true;
   // The lines of an export without encodings are whole stored rows, which have no fields to compare.
   const hasFields =
     input.format !== undefined || flags.merge === true || (flags['value-encoding'] ?? 'bytes') !== 'bytes';
-  if (!hasFields && (allowsRepeatedKeys || source.isExport)) return { options: {} };
+  if (!hasFields && (source.isExport || (allowsRepeatedKeys && defined === undefined))) return { options: {} };
   const codec = await openRowCodec(flags);
   const comparison = hasFields ? await openComparison(store, flags, codec, source) : undefined;
   // A cell that does not fit the type of the stored rows is an invalid line.
@@ -61,6 +63,7 @@ export async function openImportChecks(
     return new ImportCheck({
       source: name,
       parse: options.parse,
+      onLine: isFirstPass ? defined?.definitions.add.bind(defined.definitions) : undefined,
       judge,
       allowsRepeatedKeys,
       skipsRepeats: !isFirstPass,
@@ -83,6 +86,7 @@ export async function openImportChecks(
           for await (const _ of checkOf(again, true).passed(textOf(again.lines), linesDone)) {
             source.signal.throwIfAborted();
           }
+          await defined?.checkAhead();
         } finally {
           await again.close();
         }

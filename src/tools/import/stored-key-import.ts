@@ -10,6 +10,8 @@
  * - A definition is not stored beside the target's plain rows of that name, because neither `collection` nor `define`
  *   could open them. A source that has such stray rows itself is copied as it is, because it may be the only copy of
  *   the collection.
+ * - If neither side has the definition, no program can read the copied rows. The import then fails, unless the source
+ *   is known to be a whole export (source-definitions.ts) or the user skips what is bad.
  */
 
 import { hasCode, NokvError } from '../../base/errors.js';
@@ -34,12 +36,15 @@ import { classifyKey, type DefinedKey, markCollection, type MarkedIndexes } from
 import { fixedExpiry } from '../../library/indexes/write/writes.js';
 import { formatPath } from '../decoded-rows/collections.js';
 import { fieldBytes, type ParsedRow } from '../json-lines/row-line.js';
+import { SourceDefinitions } from './source-definitions.js';
 
 export interface DefinedImportOptions {
   /** Opens the target for the index layer. It is called only if the source has a collection. */
   readonly openPlace: () => Promise<object>;
   readonly source: string;
   readonly isSkippingBad: boolean;
+  /** True if the source matches the checksum of an export. */
+  readonly isExport?: boolean;
   readonly signal?: AbortSignal | undefined;
   /** Called for each row that an index or the encodings refuse. `problem` is a sentence. */
   readonly onLeftOut: (line: number, problem: string) => void;
@@ -72,6 +77,8 @@ export class DefinedImport {
    * row.
    */
   isBehind = false;
+  /** The first pass over the source adds its lines here. */
+  readonly definitions = new SourceDefinitions();
   readonly #options: DefinedImportOptions;
   readonly #collections = new Map<string, Collection>();
   /** The plain collections of the current batch. */
@@ -84,6 +91,15 @@ export class DefinedImport {
 
   constructor(options: DefinedImportOptions) {
     this.#options = options;
+  }
+
+  /** Call it after a first pass that has written nothing. @throws (rejects) NokvError NOKV_INVALID */
+  async checkAhead(): Promise<void> {
+    const { lacking } = this.definitions;
+    if (lacking.length === 0 || this.#mayLackDefinitions) return;
+    const found = await storedDefinitions(await this.#openPlace(), lacking);
+    const paths = lacking.filter((_, i) => found[i] === undefined);
+    if (paths.length > 0) throw this.#cutOff(paths, 'Nothing was written');
   }
 
   /** Returns the line if it belongs to a defined collection. */
@@ -139,20 +155,39 @@ export class DefinedImport {
   /** Writes the deferred rows and the definitions. Call it when all batches have succeeded. */
   async finish(): Promise<void> {
     const withheld: string[] = [];
+    const lacking: (readonly string[])[] = [];
     for (const collection of this.#collections.values()) {
       await collection.writer.finish();
       if (collection.target !== undefined) this.#noteDifferences(collection, collection.target);
       else if (!(await this.#publish(collection))) withheld.push(formatPath(collection.path));
-      const { keys, path } = collection;
-      const { indexes = [] } = (await keys.readableDefinition(keys.host.store)) ?? {};
-      const stale = indexes.filter(({ state }) => state === 'stale').map(({ name }) => name);
+      const { keys, path, source } = collection;
+      const stored = await keys.readableDefinition(keys.host.store);
+      if (stored === undefined && source === undefined) lacking.push(path);
+      const stale = (stored?.indexes ?? []).filter(({ state }) => state === 'stale').map(({ name }) => name);
       if (stale.length > 0) this.#options.onMarked({ path, indexes: stale });
+    }
+    if (lacking.length > 0 && !this.#mayLackDefinitions) {
+      throw this.#cutOff(lacking, 'The lines are imported, but no program can read those rows yet');
     }
     if (withheld.length === 0) return;
     const message = `Cannot import the definition of ${withheld.join(', ')}: a plain collection of the same name has rows`;
     throw new NokvError('NOKV_INVALID', message, {
       hint: 'Save and delete the plain rows, and import again',
       details: { source: this.#options.source },
+    });
+  }
+
+  get #mayLackDefinitions(): boolean {
+    return this.#options.isExport === true || this.#options.isSkippingBad || this.definitions.isWhole;
+  }
+
+  #cutOff(paths: readonly (readonly string[])[], state: string): NokvError {
+    const { source } = this.#options;
+    const collections = paths.map((path) => formatPath(path)).join(', ');
+    const message = `Cannot import ${source}: it lacks the definition of ${collections}, so it may be cut off`;
+    return new NokvError('NOKV_INVALID', message, {
+      hint: `${state}. Import the whole export. For a key range whose definition you import later, give --skip-bad`,
+      details: { source, collections },
     });
   }
 
@@ -279,6 +314,7 @@ export class DefinedImport {
     if (found === 'definition') {
       await markCollection(place, path);
     } else if (source === undefined) {
+      if (!this.#mayLackDefinitions) return true;
       onWarning(
         `the source lacks the definition of the collection ${formatPath(path)}, so define refuses it until that is imported`,
       );

@@ -2,6 +2,7 @@
 
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { Readable } from 'node:stream';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import BackupCreate from '../../../src/commands/backup/create.js';
 import BackupRestore from '../../../src/commands/backup/restore.js';
@@ -133,6 +134,49 @@ describe('an import of a whole database', () => {
     });
     await withUsers(target, expectMarks);
   });
+
+  it.each(['', '--allow=repeated-keys'])('refuses a file that ends before a definition, with "%s"', async (flag) => {
+    const { home, target, lines } = await stage();
+    const cut = join(home, 'cut.jsonl');
+    for (const end of ['', lines.at(-1)?.slice(0, 9), `{"end":true,"rows":${lines.length}}\n`]) {
+      writeFileSync(cut, `${lines.slice(0, -1).join('')}${end}`);
+      const { status, stderr } = await run(Import, [cut, '--workdir', target, flag].filter(Boolean));
+      expect([status, stderr]).toEqual([2, expect.stringMatching(/lacks the definition[^]*Nothing was written/)]);
+      expect((await run(Export, ['--workdir', target])).stdout).toBe('');
+    }
+  });
+
+  it('fails for a pipe that ends before a definition, and resumes with the whole export', async () => {
+    const { target, lines } = await stage();
+    const piped = (some: readonly string[]) => {
+      const stdin = Readable.from([Buffer.from(some.join(''))]);
+      vi.spyOn(process as { stdin: Readable }, 'stdin', 'get').mockReturnValue(stdin);
+      return run(Import, ['-', '--workdir', target]);
+    };
+    const { status, stderr } = await piped(lines.slice(0, -2));
+    expect([status, stderr]).toEqual([2, expect.stringMatching(/lacks the definition[^]*--skip-bad/)]);
+    expect((await piped(lines)).status).toBe(0);
+    await withUsers(target, (users) => expectRows(users, 10));
+  });
+
+  it.each(['a checksum', 'a last line', '--skip-bad'])(
+    'takes a range without the definition, given %s',
+    async (proof) => {
+      const { home, source, target, lines } = await stage();
+      const [first, rest] = [join(home, 'first.jsonl'), join(home, 'rest.jsonl')];
+      const range = ['--workdir', source, '--limit', String(lines.length - 2)];
+      if (proof === 'a checksum') await run(Export, [...range, '--out', first]);
+      else writeFileSync(first, (await run(Export, proof === 'a last line' ? [...range, '--json'] : range)).stdout);
+      const flags = proof === '--skip-bad' ? [proof] : [];
+      expect((await run(Import, [first, '--workdir', target, ...flags])).status).toBe(0);
+      writeFileSync(rest, lines.slice(-2).join(''));
+      expect((await run(Import, [rest, '--workdir', target])).status).toBe(0);
+      // The target has the definition now, so the range needs no proof.
+      writeFileSync(rest, lines.slice(0, -1).join(''));
+      expect((await run(Import, [rest, '--workdir', target])).status).toBe(0);
+      await withUsers(target, (users) => expectRows(users, 10));
+    },
+  );
 
   it('rotates and shifts claims across batches and an interruption', async () => {
     const { target, lines } = await stage();
