@@ -23,6 +23,8 @@ const NAMES_MAX = 100_000;
 const NAME_LENGTH_MAX = 256;
 /** The text that JSON.stringify makes of a date. */
 const JSON_DATE = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/;
+/** A name that a programmer may have chosen for a field, unlike a number, a date or an email address. */
+const FIELD_NAME = /^[\p{L}_$][\p{L}\p{M}\p{N}_$ -]*$/u;
 
 export type ValueType =
   | 'text'
@@ -45,6 +47,20 @@ export class Shape {
   fields: Map<string, Shape> | undefined;
   /** All elements of the lists here. */
   element: Shape | undefined;
+  /** The number of objects here that are not empty. */
+  objects = 0;
+  /** The number of the parent's objects that have this field. */
+  uses = 0;
+  /** The highest `uses` among the fields here whose names match FIELD_NAME. */
+  usesMax = 0;
+
+  /**
+   * True if the objects here are used as maps, whose names are data. Records have a field in common, so objects count
+   * as maps unless more than half of them share a name that a programmer may have chosen.
+   */
+  get isMap(): boolean {
+    return 2 * this.usesMax <= this.objects;
+  }
 
   /** Returns the shape at a path below this one. */
   at(path: readonly string[]): Shape | undefined {
@@ -165,12 +181,15 @@ export class StoredShape {
       for (const one of value) this.#add((shape.element ??= new Shape()), one, depth + 1);
     } else if (Array.isArray(value) || isPlainObject(value)) {
       const [fields, level] = [(shape.fields ??= new Map<string, Shape>()), depth === 0 ? 'top' : 'nested'] as const;
-      for (const [name, one] of Object.entries(value)) {
+      const entries = Object.entries(value);
+      if (entries.length > 0) shape.objects++;
+      for (const [name, one] of entries) {
         let field = fields.get(name);
         if (field === undefined) {
           if (name.length > NAME_LENGTH_MAX || this.#names[level]++ >= NAMES_MAX) continue;
           fields.set(name, (field = new Shape()));
         }
+        if (++field.uses > shape.usesMax && FIELD_NAME.test(name)) shape.usesMax = field.uses;
         this.#add(field, one, depth + 1);
       }
     }

@@ -13,7 +13,7 @@ import type { IndexInfo } from '../../library/indexes/types.js';
 import { listedNames } from '../csv/column-names.js';
 import type { RowCodec, ViewFlags } from '../decoded-rows/app-view.js';
 import { typeAdvice } from '../decoded-rows/column-types.js';
-import { droppedPaths, isBlank, isPath } from '../decoded-rows/field-paths.js';
+import { droppedPaths, isBlank, isPath, MERGE_DEPTH_MAX } from '../decoded-rows/field-paths.js';
 import { isPlainObject } from '../decoded-rows/row-fields.js';
 import { type Shape, type StoredShape, typeOf } from '../decoded-rows/stored-shape.js';
 import { formatTaggedJson } from '../decoded-rows/tagged-json.js';
@@ -246,7 +246,40 @@ export class RowCheck {
         };
       }
     }
-    return this.#judgeFields(merged.changes);
+    let verdict = this.#judgeFields(merged.changes);
+    for (const change of merged.changes) verdict ??= this.#judgeMerged(change);
+    return verdict;
+  }
+
+  /** Compares the JSON that a merge writes with the stored rows, like the names and the types of columns. */
+  #judgeMerged({ path, column, isNew, isSame, before, after }: FieldChange): Verdict {
+    if (isSame) return undefined;
+    const { value: root } = this.#shape;
+    const ofName = isNew && column === undefined ? this.#judgeName(root.at(path.slice(0, -1)), path) : undefined;
+    // A cell has the type of its column, and --allow blanks decides whether a single value may replace an object.
+    const isCell = column !== undefined && this.#rules.header.length > 0;
+    const isTypeDecided = isCell || typeOf(before) === typeOf(after) || droppedPaths(path, before, {}).length > 0;
+    return ofName ?? this.#judgeValue(root.at(path), path, after, isTypeDecided);
+  }
+
+  /** Compares the type of a value, and the names and types within it, with the `shape` of its place. */
+  #judgeValue(shape: Shape | undefined, path: readonly string[], value: unknown, isTypeDecided = false): Verdict {
+    if (isBlank(value) || path.length >= MERGE_DEPTH_MAX) return undefined;
+    const judgesType = !isTypeDecided && !this.#allows('mismatches');
+    let verdict = judgesType ? this.#judgeTypes(shape, [value], `in ${shown(path.join('.'))}`, undefined) : undefined;
+    const isList = Array.isArray(value);
+    for (const [name, one] of isList || isPlainObject(value) ? Object.entries(value) : []) {
+      const inner = [...path, name];
+      if (!isList) verdict ??= this.#judgeName(shape, inner);
+      verdict ??= this.#judgeValue(isList ? shape?.element : shape?.fields?.get(name), inner, one);
+    }
+    return verdict;
+  }
+
+  /** Refuses a nested field that no stored row has, unless its `parent` is used as a map or is new itself. */
+  #judgeName(parent: Shape | undefined, path: readonly string[]): Verdict {
+    if (this.#allows('new-fields') || parent?.fields?.has(path.at(-1) ?? '') === true) return undefined;
+    return this.#ifAbsent(() => (parent === undefined || parent.isMap ? undefined : this.#unknownField(path)));
   }
 
   #judgeFields(changes: readonly Change[]): Verdict {
@@ -301,15 +334,10 @@ export class RowCheck {
       for (let depth = start.length; ; depth++) {
         const here = path.slice(0, depth);
         const isEach = depth === path.length && index.each === field && Array.isArray(value);
+        const place = `in ${shown(here.join('.'))}, which the index "${index.name}" reads`;
         const verdict = isEach
-          ? this.#judgeTypes(this.#shape.value.at([...here, '0']), value as unknown[], here, undefined, index)
-          : this.#judgeTypes(
-              this.#shape.value.at(here),
-              [value],
-              here,
-              depth === start.length ? column : undefined,
-              index,
-            );
+          ? this.#judgeTypes(this.#shape.value.at([...here, '0']), value as unknown[], place, undefined)
+          : this.#judgeTypes(this.#shape.value.at(here), [value], place, depth === start.length ? column : undefined);
         if (verdict !== undefined) return verdict;
         const part = path[depth];
         if (part === undefined || typeof value !== 'object' || value === null) break;
@@ -327,17 +355,14 @@ export class RowCheck {
   #judgeTypes(
     shape: Shape | undefined,
     values: readonly unknown[],
-    path: readonly string[],
+    place: string,
     column: string | undefined,
-    index: IndexInfo | undefined,
   ): Verdict {
     const type = values.map(typeOf).find((one) => one !== undefined && shape?.types.has(one) !== true);
     if (type === undefined) return undefined;
     return this.#ifAbsent(() => {
       const [wanted] = shape?.types ?? [];
       if (wanted === undefined) return undefined;
-      const ofKeys = path.length === 0 ? 'as keys' : `in part ${Number(path[0]) + 1} of the keys`;
-      const place = index === undefined ? ofKeys : `in ${shown(path.join('.'))}, which the index "${index.name}" reads`;
       return {
         problem: `${place}, the file has ${type}, but the stored rows have ${wanted}`,
         fix: `${typeAdvice(wanted, column)}, ${OR_MISMATCHES}`,
@@ -350,16 +375,10 @@ export class RowCheck {
     const { header, keyFields } = this.#rules;
     const [key, shape] = [this.#shape.keyOf(stored), this.#shape.key];
     const columns = header.length > 0 ? keyFields : [];
-    let verdict = this.#judgeTypes(shape, [key], [], columns.length === 1 ? columns[0] : undefined, undefined);
+    let verdict = this.#judgeTypes(shape, [key], 'as keys', columns.length === 1 ? columns[0] : undefined);
     for (const [i, part] of Array.isArray(key) ? key.entries() : []) {
-      const path = [String(i)];
-      verdict ??= this.#judgeTypes(
-        shape.at(path),
-        [part],
-        path,
-        columns.length > 1 ? columns[i] : undefined,
-        undefined,
-      );
+      const column = columns.length > 1 ? columns[i] : undefined;
+      verdict ??= this.#judgeTypes(shape.at([String(i)]), [part], `in part ${i + 1} of the keys`, column);
     }
     return verdict;
   }

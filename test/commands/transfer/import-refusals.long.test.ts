@@ -64,6 +64,12 @@ it.each<[string, string, RegExp, string]>([
   ['{"id":"a","to.zap":1}\n', '--update-only', /Did you mean "to.zip"/, '--allow new-fields'],
   ['id,age\na,\n', '--merge', /blank the stored value of "age".* --omit-empty/, '--allow blanks'],
   ['{"id":"a","to":{"zip":null}}\n', '--merge', /blank the stored value of "to.zip"/, '--allow blanks'],
+  ['{"id":"a","to":{"zap":1}}\n', '--merge', /no stored row has the field "to.zap"/, '--allow new-fields'],
+  ['id,to\na,"{""zap"":1}"\n', '--merge', /Did you mean "to.zip"/, '--allow new-fields'],
+  ['{"id":"n","to":{"zap":1}}\n', '--merge --allow new-rows', /the field "to.zap"/, '--allow new-fields'],
+  ['{"id":"a","at":"2026-02-01T00:00:00Z"}\n', '--merge', /"at", the file has text.*\$date/, '--allow mismatches'],
+  ['{"id":"a","to":{"zip":"2"}}\n', '--merge', /"to.zip", the file has text, but .* numbers/, '--allow mismatches'],
+  ['id,to\na,"{""zip"":""2""}"\n', '--merge', /"to.zip", the file has text/, '--allow mismatches'],
 ])('refuses %j with "%s", as its dry run predicts', async (text, flags, reason, remedy) => {
   const { run, rows } = await shop();
   const refused = await run(text, flags);
@@ -134,6 +140,26 @@ it('merges deeply, and reads a position as an element where the stored rows have
   expect(await run('id,tags.2\nn,t\n', '--merge')).toMatchObject(refusal(/gap at position 1/));
   expect(await run('{"id":"a","to":{"zip":4}}', '--merge --no-deep')).toMatchObject({ status: 0 });
   expect((await rows())[0]?.['to']).toEqual({ zip: 4 });
+});
+
+it('compares the lists of a merge, and their elements, with the stored ones', async () => {
+  const { run } = await shop([{ id: 'a', items: [{ sku: 'x' }] }]);
+  const merge = (items: string) => run(`{"id":"a","items":${items}}`, '--merge');
+  expect(await merge('"x"')).toMatchObject(refusal(/"items", the file has text, but the stored rows have arrays/));
+  expect(await merge('[{"sku":"y"},{"sku":1}]')).toMatchObject(refusal(/"items.1.sku", the file has numbers/));
+  expect(await merge('[{"suk":"y"}]')).toMatchObject(refusal(/no stored row has the field "items.0.suk"/));
+  expect(await merge('[{"sku":"y"},null]')).toMatchObject({ status: 0 });
+});
+
+it('merges new names into objects that are used as maps, and a type that another row has', async () => {
+  const { run, rows } = await shop([
+    { id: 'a', votes: { ada: 1 }, days: { '2026-01-01': 1 }, notes: {}, code: 1 },
+    { id: 'b', votes: { bob: 1 }, days: { '2026-01-01': 2 }, code: 'x' },
+  ]);
+  const line = '{"id":"a","votes":{"cy":2},"days":{"2026-01-02":3},"notes":{"x":"y"},"code":"y"}';
+  expect(await run(line, '--merge')).toMatchObject({ status: 0 });
+  expect((await rows())[0]).toMatchObject({ votes: { ada: 1, cy: 2 }, notes: { x: 'y' }, code: 'y' });
+  expect(await run('{"id":"a","votes":{"ada":"1"}}', '--merge')).toMatchObject(refusal(/"votes.ada", the file has/));
 });
 
 it('stops a pipe before the refused line, and resumes there with the earlier keys in mind', async () => {
