@@ -1,5 +1,4 @@
 import { resolve } from 'node:path';
-import { string } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
 import { shellWord } from '../base/text/shell-word.js';
 import { formatCountOf } from '../base/text/units.js';
@@ -8,6 +7,7 @@ import { Bundle } from '../cli/doctor/bundle.js';
 import { diagnosisLines } from '../cli/doctor/diagnosis-text.js';
 import { expvarFlag, targetFlags } from '../cli/flags/common-flags.js';
 import { toggle } from '../cli/flags/flag-builders.js';
+import { outputFileFlag } from '../cli/flags/output-file-flag.js';
 import { fetchExpvar, fetchHealthProblem } from '../cli/io/expvar.js';
 import { mustBeWritable } from '../cli/io/report-file.js';
 import { lazyLogin } from '../cluster/config/secret-file.js';
@@ -39,11 +39,10 @@ export default class Doctor extends InspectingCommand<typeof Doctor> {
       description: 'do not read the rows of a workdir; corruption in them goes undetected',
       env: 'NOKV_DOCTOR_QUICK',
     }),
-    bundle: string({
+    bundle: outputFileFlag({
       description:
         'also write the data for a bug report to this JSON file, without keys, values or secrets (default none)',
       env: 'NOKV_DOCTOR_BUNDLE',
-      helpValue: 'FILE',
     }),
   };
 

@@ -1,4 +1,4 @@
-import { string } from '@oclif/core/flags';
+import { extname } from 'node:path';
 import { NokvError } from '../base/errors.js';
 import { shellWord } from '../base/text/shell-word.js';
 import { formatBytes, formatCountOf } from '../base/text/units.js';
@@ -7,6 +7,7 @@ import { BaseCommand } from '../cli/command/base-command.js';
 import { formatFor, jsonEncodingsOf, viewFlags } from '../cli/flags/app-flags.js';
 import { keepDoubtfulFlag, targetFlags } from '../cli/flags/common-flags.js';
 import { toggle } from '../cli/flags/flag-builders.js';
+import { outputFileFlag } from '../cli/flags/output-file-flag.js';
 import { type FlagRange, rangeOfFlags, rangeFlags } from '../cli/flags/range-flags.js';
 import { rateLimitFlag } from '../cli/flags/rate-flag.js';
 import { readTimeFlag } from '../cli/flags/time-flag.js';
@@ -32,6 +33,18 @@ import { type DamagedCollection, DamagedCollections } from '../tools/repair/dama
 import { rateLimiterOf, workdirOf } from '../tools/row-store/open-rows.js';
 import { exportedPages } from '../tools/row-store/redis-empty-key.js';
 import type { RowPages } from '../tools/row-store/row-store.js';
+
+/** The program that makes each kind of compressed file, by its extension. */
+const COMPRESSORS = new Map([
+  ['.gz', 'gzip'],
+  ['.tgz', 'gzip'],
+  ['.zst', 'zstd'],
+  ['.xz', 'xz'],
+  ['.bz2', 'bzip2'],
+  ['.lz4', 'lz4'],
+  ['.br', 'brotli'],
+  ['.zip', 'zip'],
+]);
 
 /** The result with --out, as --json prints it. */
 interface ExportSummary extends Partial<SalvageReport> {
@@ -66,12 +79,11 @@ export default class Export extends BaseCommand<typeof Export> {
   static override flags = {
     ...targetFlags,
     'as-of': readTimeFlag,
-    out: string({
+    out: outputFileFlag({
       char: 'o',
       description:
         'write to this file, which appears only when complete; - means standard output (default: standard output)',
       env: 'NOKV_EXPORT_OUT',
-      helpValue: 'FILE',
     }),
     ...rangeFlags,
     'skip-elements': toggle({
@@ -105,17 +117,7 @@ export default class Export extends BaseCommand<typeof Export> {
     const out = this.#outFile();
     // Bad flags are reported before the target is opened.
     await this.#select(this.flags);
-    if (out !== undefined && CSV_NAME.test(out)) {
-      throw new NokvError(
-        'NOKV_INVALID',
-        `Cannot export to ${out}: an export is JSON Lines, which a spreadsheet cannot read`,
-        {
-          hint:
-            `Give --out ${shellWord(out.replace(CSV_NAME, '.jsonl'))}. ` +
-            'docs/guides/import-export.md shows how to convert that file to CSV',
-        },
-      );
-    }
+    if (out !== undefined) refuseOtherFormats(out);
     if (this.flags['skip-damaged']) return this.#salvage(out);
     const source = await openSnapshot(this.flags);
     try {
@@ -331,4 +333,21 @@ function unknownCollection(path: readonly string[] = []): NokvError {
 
 function rowsText(rows: number): string {
   return formatCountOf(rows, 'row');
+}
+
+/** Refuses a name that promises another format than plain JSON Lines. */
+function refuseOtherFormats(out: string): void {
+  const compressor = COMPRESSORS.get(extname(out).toLowerCase());
+  if (compressor !== undefined) {
+    throw new NokvError('NOKV_INVALID', `Cannot export to ${out}: an export is not compressed`, {
+      hint: `Give a name that ends in .jsonl, or omit --out and append "| ${compressor} > ${shellWord(out)}"`,
+    });
+  }
+  if (!CSV_NAME.test(out)) return;
+  const message = `Cannot export to ${out}: an export is JSON Lines, which a spreadsheet cannot read`;
+  throw new NokvError('NOKV_INVALID', message, {
+    hint:
+      `Give --out ${shellWord(out.replace(CSV_NAME, '.jsonl'))}. ` +
+      'docs/guides/import-export.md shows how to convert that file to CSV',
+  });
 }

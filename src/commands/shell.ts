@@ -16,6 +16,7 @@ import {
   valueFormatFlag,
 } from '../cli/flags/common-flags.js';
 import { toggle } from '../cli/flags/flag-builders.js';
+import { outputFileFlag } from '../cli/flags/output-file-flag.js';
 import type { TextFormat } from '../cli/format/key-format.js';
 import { completeLine } from '../cli/shell/completion.js';
 import { ShellHistory } from '../cli/shell/history.js';
@@ -60,10 +61,9 @@ export default class Shell extends BaseCommand<typeof Shell> {
       env: 'NOKV_READ_ONLY',
     }),
     create: toggle({ description: 'create the database if it does not exist', env: 'NOKV_CREATE' }),
-    history: string({
+    history: outputFileFlag({
       description: 'history file; an empty value disables the history (default ~/.nokv_history)',
       env: 'NOKV_HISTORY',
-      helpValue: 'FILE',
     }),
     durability: durabilityFlag(),
     options: optionsFlag,

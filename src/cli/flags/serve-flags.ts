@@ -5,6 +5,7 @@ import type { InferredFlags } from '@oclif/core/interfaces';
 import { NokvError } from '../../base/errors.js';
 import { LOG_LEVELS } from '../../base/text/log-line.js';
 import { inGroup, toggle } from './flag-builders.js';
+import { outputFileFlag } from './output-file-flag.js';
 
 const LOGGING = 'LOGGING';
 export const TOPOLOGY_FILE = 'TOPOLOGY FILE';
@@ -29,10 +30,9 @@ export const accessFlags = inGroup('ACCESS CONTROL', {
     env: 'NOKV_SECRET_FILE',
     helpValue: 'FILE',
   }),
-  'audit-log': string({
+  'audit-log': outputFileFlag({
     description: 'file for failed logins, denials and administrative actions (default: standard error)',
     env: 'NOKV_AUDIT_LOG',
-    helpValue: 'FILE',
   }),
   'tls-cert': string({
     description: 'TLS certificate of this node, PEM (default none)',

@@ -1,5 +1,5 @@
 import { parse, resolve } from 'node:path';
-import { custom, string } from '@oclif/core/flags';
+import { custom } from '@oclif/core/flags';
 import { accessArguments } from '../../base/text/access-arguments.js';
 import { shellWord } from '../../base/text/shell-word.js';
 import { formatTime } from '../../base/text/time-text.js';
@@ -7,6 +7,7 @@ import { formatCountOf } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { clusterFlags } from '../../cli/flags/common-flags.js';
 import { toggle } from '../../cli/flags/flag-builders.js';
+import { outputFileFlag } from '../../cli/flags/output-file-flag.js';
 import type { PlannedRange, RecoveryPlan } from '../../library/client/admin/recover/plan.js';
 
 const storeIdsFlag = custom<readonly number[]>({
@@ -38,10 +39,9 @@ export default class RecoverPlan extends InspectingCommand<typeof RecoverPlan> {
       description: 'accept lost stores that no surviving node knows of',
       env: 'NOKV_ALLOW_UNKNOWN_STORES',
     }),
-    out: string({
+    out: outputFileFlag({
       description: 'the file to write the plan to',
       env: 'NOKV_PLAN_OUT',
-      helpValue: 'FILE',
       required: true,
     }),
     ...clusterFlags,

@@ -50,3 +50,11 @@ it('refuses an unknown collection, but not an empty one', async () => {
 it('refuses the name of a sheet', async () => {
   expect(await (await shop()).refusal('--quiet', 2, 'out.csv')).toContain('out.jsonl');
 });
+
+it.each([
+  ['out.jsonl.gz', 'gzip'],
+  ['out.ZST', 'zstd'],
+  ['out.zip', 'zip'],
+])('refuses the name %s, because it does not compress', async (name, tool) => {
+  expect(await (await shop()).refusal('--quiet', 2, name)).toMatch(new RegExp(`not\\s+compressed[^]*${tool}`));
+});
