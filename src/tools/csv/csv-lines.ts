@@ -10,14 +10,14 @@
 import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import { utf8Chunks } from '../../env/input-text.js';
-import type { CsvOptions } from '../json-lines/import-format.js';
+import { type CsvOptions, QUOTES_ADVICE } from '../json-lines/import-format.js';
 import type { LineReader } from '../json-lines/line-reader.js';
 import { type ParsedLine, parseLine } from '../json-lines/parse-line.js';
 import type { JsonParts } from '../json-lines/row-line.js';
 import { BadRecord, Columns, type CsvParts } from './columns.js';
 import { readAhead, resumed } from './file-head.js';
 import { findLayout, HEAD_BYTES, UTF8_BOM } from './layout.js';
-import { type CsvRecord, NOT_UTF8, QUOTES_ADVICE, readRecords, textOfCells } from './records.js';
+import { type CsvRecord, NOT_UTF8, readRecords, textOfCells } from './records.js';
 
 const PROBLEM_MARK = '!';
 /** Old Windows programs end a text file with Ctrl-Z. */

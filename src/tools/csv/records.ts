@@ -9,6 +9,7 @@ import { type Options, Parser } from 'csv-parse';
 import { NokvError } from '../../base/errors.js';
 import { KIB, MIB } from '../../base/limits.js';
 import { CHARSET_ADVICE } from '../../env/input-text.js';
+import { QUOTES_ADVICE } from '../json-lines/import-format.js';
 
 /**
  * The JSON line of such a record stays below LINE_BYTES_MAX, even if every byte needs an escape and occurs in both key
@@ -23,7 +24,6 @@ const NOT_ASCII = /[\x80-\xff]/;
 const LINE_BREAK = /[\r\n]/;
 
 export const NOT_UTF8 = `it is not valid UTF-8; ${CHARSET_ADVICE}`;
-export const QUOTES_ADVICE = 'if quotes are ordinary characters in this file, give --no-quotes';
 
 export interface CsvRecord {
   readonly cells: readonly string[];

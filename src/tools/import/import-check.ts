@@ -8,6 +8,8 @@
 
 import { NokvError } from '../../base/errors.js';
 import { formatCount } from '../../base/text/units.js';
+import { CHARSET_ADVICE } from '../../env/input-text.js';
+import { QUOTES_ADVICE } from '../json-lines/import-format.js';
 import { LineReader } from '../json-lines/line-reader.js';
 import type { ParsedLine } from '../json-lines/parse-line.js';
 import { fieldBytes, type ParsedRow } from '../json-lines/row-line.js';
@@ -57,6 +59,15 @@ export interface ImportCheckOptions {
 }
 
 export const BAD_LINE_FIX = 'Correct the line, or give --skip-bad to leave out all bad lines';
+
+/**
+ * Returns the advice for a bad line whose problem suggests that the whole file is misread, or undefined. --skip-bad is
+ * no remedy then, because it would leave out every row with an accent or a quote.
+ */
+export function fixOfMisreadFile(problem: string): string | undefined {
+  const isMisread = problem.includes(CHARSET_ADVICE) || problem.includes(QUOTES_ADVICE);
+  return isMisread ? 'Give the flag that fits the file, or correct the line' : undefined;
+}
 
 /** One pass over a source. */
 export class ImportCheck {
@@ -110,7 +121,8 @@ export class ImportCheck {
       starts.push(reader.offset);
       if (typeof row !== 'object') continue;
       if ('problem' in row) {
-        if (badLineFix !== undefined && line > linesDone) refusal = { line, problem: row.problem, fix: badLineFix };
+        if (badLineFix === undefined || line <= linesDone) continue;
+        refusal = { line, problem: row.problem, fix: fixOfMisreadFile(row.problem) ?? badLineFix };
       } else if (row.isRedis !== true && (row.expiresAt === 0 || row.expiresAt > nowMs)) {
         const key = fieldBytes(row.key);
         const found = allowsRepeatedKeys && judge === undefined ? 'new' : this.#seen.add(key);

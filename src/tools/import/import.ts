@@ -24,6 +24,7 @@ import type { ParsedRow } from '../json-lines/row-line.js';
 import { dependsOnOtherRows, storedWrite } from '../row-store/export-rows.js';
 import type { RowStore, RowWrite } from '../row-store/row-store.js';
 import { dueRowsOf, HeldHeads, type IdChooser, type Publication } from './held-heads.js';
+import { fixOfMisreadFile } from './import-check.js';
 import { ImportPositionStore, POSITION_SLOTS, START, type ImportPosition } from './import-position.js';
 import { ImportedRows, type ValueTest } from './imported-rows.js';
 import { dropUnowned, stateOf, storedIdOf } from './stored-collections.js';
@@ -478,7 +479,7 @@ class ImportRun {
     const { line } = this.#reader;
     if (!isSkippingBad) {
       throw new NokvError('NOKV_INVALID', `Cannot import line ${line} of ${source}: ${problem}`, {
-        hint: badLineHint(this.#options),
+        hint: fixOfMisreadFile(problem) ?? badLineHint(this.#options),
         details: { source, line, offset: this.#position.offset },
       });
     }

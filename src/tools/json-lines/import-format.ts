@@ -8,6 +8,7 @@ export const COLUMN_TYPES = ['text', 'number', 'boolean', 'date', 'json'] as con
 /** Workbooks are included, so that the CSV reader explains how to save them. */
 export const CSV_NAME = /\.(csv|tsv|xlsx?|ods)$/i;
 export const JSON_NAME = /\.(jsonl?|ndjson)$/i;
+export const QUOTES_ADVICE = 'if quotes are ordinary characters in this file, give --no-quotes';
 
 export type ColumnType = (typeof COLUMN_TYPES)[number];
 

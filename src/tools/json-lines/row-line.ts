@@ -63,6 +63,9 @@ export interface PrintedRow extends Row, JsonParts {
 /** Stands for the last line of `nokv export --json`, {"end":true,...}, which has no row fields and is not a row. */
 export const TRAILER = 'trailer';
 
+/** The number of characters of an invalid line that are searched for the cause. */
+const DIAGNOSED_LENGTH = 64 * 1024;
+
 const FIELDS: readonly string[] = [
   'key',
   'key_base64',
@@ -144,10 +147,19 @@ export function parseObject(line: string): Record<string, unknown> | string {
   try {
     fields = JSON.parse(line);
   } catch (error) {
-    return `it is not valid JSON (${jsonErrorReason(error)})`;
+    return `it is not valid JSON (${foreignSyntaxOf(line) ?? jsonErrorReason(error)})`;
   }
   const isObject = typeof fields === 'object' && fields !== null && !Array.isArray(fields);
   return isObject ? (fields as Record<string, unknown>) : 'it is not a JSON object';
+}
+
+/** Names the syntax that other tools mix into JSON, without quoting the line, which may be a secret. */
+function foreignSyntaxOf(line: string): string | undefined {
+  const outsideStrings = line.slice(0, DIAGNOSED_LENGTH).replaceAll(/"(?:[^"\\]|\\.)*"?/g, '""');
+  if (/^\s*(```|~~~)/.test(outsideStrings)) return 'it is a code fence of Markdown; delete the line';
+  if (/(^|[\s,{}[\]])(\/\/|\/\*|#)/.test(outsideStrings)) return 'JSON has no comments; delete the comment';
+  const word = /\b(NaN|Infinity|undefined)\b/.exec(outsideStrings)?.[0];
+  return word && `JSON has no ${word}; write null instead`;
 }
 
 function adviceFor(given: object): string {

@@ -25,9 +25,9 @@ async function shop(stored: readonly Row[] = [ADA]) {
   });
   const plain = async (text: string, flags: string, isPipe = false) => {
     const file = join(home, 'rows');
-    writeFileSync(file, text);
+    writeFileSync(file, text, 'latin1');
     // Small chunks make a refused line begin in an earlier chunk than the one that ends it.
-    const chunks = (text.match(/[^]{1,7}/g) ?? []).map((part) => Buffer.from(part));
+    const chunks = (text.match(/[^]{1,7}/g) ?? []).map((part) => Buffer.from(part, 'latin1'));
     if (isPipe) vi.spyOn(process as { stdin: Readable }, 'stdin', 'get').mockReturnValue(Readable.from(chunks));
     const answer = await runInProcess(Import, [isPipe ? '-' : file, ...flags.split(' ').filter(Boolean), ...target]);
     return { ...answer, stderr: answer.stderr.replace(/\s+/g, ' ') };
@@ -119,6 +119,14 @@ it('checks the last line of a long file before it writes the first', async () =>
 it('names --column-type for a cell that does not fit the type of the stored rows', async () => {
   const { run } = await shop();
   expect(await run('id,age\nn,007\n')).toMatchObject(refusal(/leading zero.* --column-type/));
+});
+
+it.each([false, true])('advises no --skip-bad for a wrong charset or literal quotes, piped: %s', async (isPipe) => {
+  const { run } = await shop();
+  const quoted = await run('id\tage\temail\nn\t1\t"a" b\n', '', isPipe);
+  const latin = await run('id,age,email\nn,1,caf\xe9\n', '', isPipe);
+  expect([quoted, latin]).toMatchObject([refusal(/--no-quotes/), refusal(/--charset/)]);
+  expect(quoted.stderr + latin.stderr).not.toMatch(/--skip-bad|--column-type/);
 });
 
 it('lets the later line of a key win, also if the earlier one has been written by then', async () => {

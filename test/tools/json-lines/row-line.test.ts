@@ -131,6 +131,11 @@ describe('parseRow', () => {
   });
 
   it.each([
+    ['a code fence', '```json', /^it is not valid JSON \(.*code fence/],
+    ['a comment', '# rows', /^it is not valid JSON \(.*comments/],
+    ['a comment after a row', '{"key":"a","value":"b"} // first', /^it is not valid JSON \(.*comments/],
+    ['NaN', '{"key":"http://a#b","value":{"n":NaN}}', /^it is not valid JSON \(JSON has no NaN/],
+    ['no JSON after the word NaN', '{"key":"\\"NaN","value":x}', /^it is not valid JSON \(Unexpected token\)/],
     ['no JSON', '{"key":"a","value":"b"', /^it is not valid JSON \(/],
     ['no object', '["key","value"]', /^it is not a JSON object$/],
     ['null', 'null', /^it is not a JSON object$/],
