@@ -20,6 +20,7 @@ import { formatPath, listCollections, type ListedCollection } from '../../tools/
 import type { DefinedWriter } from '../../tools/decoded-rows/defined-writer.js';
 import { definedWriterOf, mustKnowIfDefined, plainCheckOf } from '../../tools/decoded-rows/definitions.js';
 import { openAppView, openRowCodec } from '../../tools/decoded-rows/open-view.js';
+import { putNotes } from '../../tools/decoded-rows/put-notes.js';
 import { refuseRawWrites } from '../../tools/decoded-rows/raw-writes.js';
 import { mustKnowEncodings, recordIfNew, withEncodings } from '../../tools/decoded-rows/recorded-encodings.js';
 import type { RowFilter } from '../../tools/filter/row-filter.js';
@@ -43,6 +44,8 @@ import {
 
 /** The time limit of a search for tab-completion candidates. */
 const CANDIDATES_MS = 100;
+/** The shell has no merge of its own, so its notes name the command. */
+const MERGE = 'nokv put --merge';
 
 /**
  * Opens the store. It falls back to read-only access if the database is in use or belongs to a cluster node.
@@ -199,14 +202,20 @@ export class ShellRowStore {
     if (this.refusal?.isLasting === true) mustAllow(verb, this.refusal);
   }
 
-  put(key: Uint8Array, value: Uint8Array, ttlMs: number): Promise<void> {
-    const { columnFamily, codec } = this.#scope;
+  /** Resolves to the notes of `putNotes`. */
+  put(key: Uint8Array, value: Uint8Array, ttlMs: number): Promise<string[]> {
+    const { columnFamily, codec, flags } = this.#scope;
     const options = { columnFamily, ...(ttlMs > 0 ? { ttlMs } : {}) };
     const row = { key: codec.storedKey(key), value: codec.storedValue(value, key) };
     return this.#write('put', async (rows, writer) => {
-      if (writer !== undefined) return writer.batch([{ type: 'put', ...row, ...options }]);
-      await recordIfNew(rows, this.#scope.flags);
-      return rows.put(row.key, row.value, options);
+      const notes = await putNotes(rows, flags, row.key, row.value, { merge: MERGE });
+      if (writer !== undefined) {
+        await writer.batch([{ type: 'put', ...row, ...options }]);
+      } else {
+        await recordIfNew(rows, flags);
+        await rows.put(row.key, row.value, options);
+      }
+      return notes;
     });
   }
 
@@ -220,14 +229,11 @@ export class ShellRowStore {
     return this.#write('del', (rows, writer) => (writer ?? rows).batch(deletes));
   }
 
-  async #write(
-    verb: string,
-    write: (rows: RowStore, writer: DefinedWriter | undefined) => Promise<void>,
-  ): Promise<void> {
+  async #write<T>(verb: string, write: (rows: RowStore, writer: DefinedWriter | undefined) => Promise<T>): Promise<T> {
     const loan = await this.#opened.borrow();
     try {
       mustAllow(verb, loan.refusal);
-      await write(loan.rows, await this.#writerOf(loan));
+      return await write(loan.rows, await this.#writerOf(loan));
     } finally {
       loan.giveBack();
     }
@@ -354,17 +360,20 @@ export class ShellRowTransaction {
     return searchView(view, this.#reads, { ...range, columnFamily }, search);
   }
 
-  put(key: Uint8Array, value: Uint8Array, ttlMs: number): Promise<void> {
+  /** Resolves to the notes of `putNotes`. */
+  async put(key: Uint8Array, value: Uint8Array, ttlMs: number): Promise<string[]> {
     mustAllow('put', this.#loan.refusal);
-    const { columnFamily, codec } = this.#scope;
+    const { columnFamily, codec, flags } = this.#scope;
     const options = { columnFamily, ...(ttlMs > 0 ? { ttlMs } : {}) };
     const row = { key: codec.storedKey(key), value: codec.storedValue(value, key) };
+    const notes = await putNotes(this.#reads, flags, row.key, row.value, { merge: MERGE, isInTransaction: true });
     if (this.#writeDefined !== undefined) {
-      return this.#serially(this.#writeDefined, [{ type: 'put', ...row, ...options }]);
+      await this.#serially(this.#writeDefined, [{ type: 'put', ...row, ...options }]);
+    } else {
+      this.#transaction.put(row.key, row.value, options);
+      this.#hasPlainWrites = true;
     }
-    this.#transaction.put(row.key, row.value, options);
-    this.#hasPlainWrites = true;
-    return Promise.resolve();
+    return notes;
   }
 
   del(keys: readonly Uint8Array[]): Promise<void> {

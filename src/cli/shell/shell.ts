@@ -225,7 +225,7 @@ export class Shell {
     // meanwhile.
     const rows = this.#rows;
     await this.#store.checkWrite('put', [keyBytes], valueBytes);
-    await rows.put(keyBytes, valueBytes, ttlMs);
+    for (const note of await rows.put(keyBytes, valueBytes, ttlMs)) await this.#sink.note(note);
     return true;
   }
 

@@ -3,8 +3,7 @@
  * fields.
  */
 
-import type { RowStore } from '../row-store/row-store.js';
-import { isShownAsJson, type ViewFlags } from './app-view.js';
+import { isShownAsJson, type RowSource, type ViewFlags } from './app-view.js';
 import { firstRows, formatPath, prefixOfPath } from './collections.js';
 import { sampleOr } from './encoding-sample.js';
 import { RowFields } from './row-fields.js';
@@ -13,21 +12,34 @@ import { RowFields } from './row-fields.js';
 const NAMED_MAX = 20;
 const OPENING_BRACE = 0x7b;
 
+export interface NoteOptions {
+  /** The way to merge, as the user would type it. Default: `--merge`. */
+  readonly merge?: string;
+  /** True to read only the key itself, because a scan would widen the conflicts of a transaction. */
+  readonly isInTransaction?: boolean;
+}
+
 /**
  * Call it before the write, and print the notes after it. A read that fails yields no note, and never fails the
  * command. `flags` come from `withDefinition`, and `key` and `value` are stored bytes.
  */
-export function putNotes(store: RowStore, flags: ViewFlags, key: Uint8Array, value: Uint8Array): Promise<string[]> {
+export function putNotes(
+  store: RowSource,
+  flags: ViewFlags,
+  key: Uint8Array,
+  value: Uint8Array,
+  { merge = '--merge', isInTransaction = false }: NoteOptions = {},
+): Promise<string[]> {
   const { collection, 'column-family': columnFamily = 'default' } = flags;
   const find = async (): Promise<string[]> => {
-    if (collection !== undefined && flags.isDefined !== true) {
+    if (collection !== undefined && flags.isDefined !== true && !isInTransaction) {
       const range = { prefix: prefixOfPath(collection), columnFamily, limit: 1 };
       if ((await firstRows(store, range)).length === 0) return [`created the collection ${formatPath(collection)}`];
     }
     if (!isShownAsJson(flags['value-encoding']) && value[0] !== OPENING_BRACE) return [];
     const stored = await store.get(key, { columnFamily });
     const names = stored && new RowFields(flags['value-encoding']).erased(stored.value, value);
-    return names === undefined || names.length === 0 ? [] : [droppedNote(names, '--merge keeps the fields')];
+    return names === undefined || names.length === 0 ? [] : [droppedNote(names, `${merge} keeps the fields`)];
   };
   return sampleOr([], find());
 }

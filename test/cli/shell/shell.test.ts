@@ -61,6 +61,14 @@ async function opened(settings: Partial<ShellSettings> = {}) {
 }
 
 describe('the commands of the shell', () => {
+  it('name the fields that a put drops, also in a transaction', async () => {
+    const { run } = await opened();
+    const note = (name: string) =>
+      `# dropped the field "${name}"; nokv put --merge keeps the fields that you do not give`;
+    expect(await run(`put k '{"a":1,"b":2}'`, `put k '{"a":2}'`)).toEqual([note('b')]);
+    expect(await run('begin', `put k '{"a":3,"c":4}'`, `put k '{"a":5}'`, 'commit')).toEqual([note('c')]);
+  });
+
   it('write, read, scan and count', async () => {
     const { run } = await opened();
     expect(await run('put a 1', `put b 'x y'`, `put "it's" -5`, 'put c 3', 'get b')).toEqual(['x y']);
