@@ -1,7 +1,7 @@
 /**
  * Learns which fields the rows of a collection have, and of which types. It reads the collection step by step, and only
- * as far as its callers need: a field or a type is known to be absent only once `isComplete` holds. No row is read
- * twice, so an import costs at most one scan, and usually one step.
+ * as far as its callers need: a field or a type is known to be absent only once `isComplete` holds, and
+ * `mayHaveDropped` does not. No row is read twice, so an import costs at most one scan, and usually one step.
  */
 
 import { isDate, isMap, isSet } from 'node:util/types';
@@ -20,6 +20,10 @@ const STEP_ROWS = 1000;
 const STEP_BYTES = 16 * MIB;
 /** Rows that are dictionaries have any number of names. This many top-level names are kept, and as many nested ones. */
 const NAMES_MAX = 100_000;
+/** The most names of one nested shape, so that a map leaves room for the objects beside it. */
+const SHAPE_NAMES_MAX = 10_000;
+/** The most names at all levels below one top-level field, because the values of a map may have names too. */
+const BRANCH_NAMES_MAX = 30_000;
 const NAME_LENGTH_MAX = 256;
 /** The text that JSON.stringify makes of a date. */
 const JSON_DATE = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/;
@@ -53,6 +57,10 @@ export class Shape {
   uses = 0;
   /** The highest `uses` among the fields here whose names match FIELD_NAME. */
   usesMax = 0;
+  /** True if a limit on the number of names has kept a name out of `fields`. */
+  isCutOff = false;
+  /** The number of names at all levels below this shape. Only the shape of a top-level field counts them. */
+  branchNames = 0;
 
   /**
    * True if the objects here are used as maps, whose names are data. Records have a field in common, so objects count
@@ -68,6 +76,13 @@ export class Shape {
       (shape, part) => shape?.fields?.get(part) ?? (isPosition(part) ? shape?.element : undefined),
       this,
     );
+  }
+
+  /** True if `at` finds nothing at the path, but a limit may have dropped one of its names. */
+  mayHaveDropped(path: readonly string[]): boolean {
+    const [name, ...rest] = path;
+    if (name === undefined) return false;
+    return this.at([name])?.mayHaveDropped(rest) ?? (this.isCutOff || name.length > NAME_LENGTH_MAX);
   }
 
   /** Returns the path that a deep merge reads in the name of a column. */
@@ -169,7 +184,8 @@ export class StoredShape {
     return orUndefined(() => coderOf(encoding, 'valueEncoding').decode(value));
   }
 
-  #add(shape: Shape, value: unknown, depth: number): void {
+  /** `branch` is the shape of the top-level field or element that contains the value, and is absent at depth 0. */
+  #add(shape: Shape, value: unknown, depth: number, branch?: Shape): void {
     const type = typeOf(value);
     if (type === undefined) return;
     shape.types.add(type);
@@ -178,21 +194,35 @@ export class StoredShape {
     }
     if (depth >= MERGE_DEPTH_MAX) return;
     if (Array.isArray(value) && shape !== this.key) {
-      for (const one of value) this.#add((shape.element ??= new Shape()), one, depth + 1);
+      for (const one of value) this.#add((shape.element ??= new Shape()), one, depth + 1, branch ?? shape.element);
     } else if (Array.isArray(value) || isPlainObject(value)) {
-      const [fields, level] = [(shape.fields ??= new Map<string, Shape>()), depth === 0 ? 'top' : 'nested'] as const;
+      const fields = (shape.fields ??= new Map<string, Shape>());
       const entries = Object.entries(value);
       if (entries.length > 0) shape.objects++;
       for (const [name, one] of entries) {
         let field = fields.get(name);
         if (field === undefined) {
-          if (name.length > NAME_LENGTH_MAX || this.#names[level]++ >= NAMES_MAX) continue;
+          if (name.length > NAME_LENGTH_MAX || !this.#reserveName(shape, branch)) continue;
           fields.set(name, (field = new Shape()));
         }
         if (++field.uses > shape.usesMax && FIELD_NAME.test(name)) shape.usesMax = field.uses;
-        this.#add(field, one, depth + 1);
+        this.#add(field, one, depth + 1, branch ?? field);
       }
     }
+  }
+
+  /** Counts a new name of `shape`. If a limit leaves no room, it marks the shape as cut off and returns false. */
+  #reserveName(shape: Shape, branch: Shape | undefined): boolean {
+    const level = branch === undefined ? 'top' : 'nested';
+    const isFull =
+      branch !== undefined && ((shape.fields?.size ?? 0) >= SHAPE_NAMES_MAX || branch.branchNames >= BRANCH_NAMES_MAX);
+    if (isFull || this.#names[level] >= NAMES_MAX) {
+      shape.isCutOff = true;
+      return false;
+    }
+    this.#names[level]++;
+    if (branch !== undefined) branch.branchNames++;
+    return true;
   }
 }
 

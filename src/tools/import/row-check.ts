@@ -15,7 +15,7 @@ import type { RowCodec, ViewFlags } from '../decoded-rows/app-view.js';
 import { typeAdvice } from '../decoded-rows/column-types.js';
 import { droppedPaths, isBlank, isPath, MERGE_DEPTH_MAX } from '../decoded-rows/field-paths.js';
 import { isPlainObject } from '../decoded-rows/row-fields.js';
-import { type Shape, type StoredShape, typeOf } from '../decoded-rows/stored-shape.js';
+import { Shape, type StoredShape, typeOf } from '../decoded-rows/stored-shape.js';
 import { formatTaggedJson } from '../decoded-rows/tagged-json.js';
 import type { Allowance } from '../json-lines/import-format.js';
 import { fieldBytes, shown } from '../json-lines/row-line.js';
@@ -173,15 +173,24 @@ export class RowCheck {
       header.some((name) => this.#folded(name.split('.')[0] ?? '') === this.#folded(top));
     const missed = this.#indexed.find(({ path }) => !isGiven(path[0]));
     if (missed === undefined || !hasRows || this.#allows('mismatches')) return undefined;
+    const isAbsent = !unknown.some((name) => shape.mayHaveDropped(pathOf(name)));
     return this.#ifAbsent(() => ({
       problem:
         `the file lacks ${shown(missed.field)}, which the index "${missed.index.name}" needs, ` +
-        `and has ${listedNames(unknown)}, which no stored row has`,
+        `and has ${listedNames(unknown)}, which ${isAbsent ? 'no stored row has' : 'the stored rows may lack'}`,
       fix: 'Correct the header, or give --allow new-fields',
     }));
   }
 
   #unknownField(path: readonly string[]): Objection {
+    if (this.#shape.value.mayHaveDropped(path)) {
+      return {
+        problem:
+          `the import cannot tell whether a stored row has the field ${shown(path.join('.'))}, ` +
+          'because the rows have too many names, or names that are too long',
+        fix: 'Check the name, and give --allow new-fields to write the field',
+      };
+    }
     const parent = path.slice(0, -1);
     const closest = closestName(path.at(-1) ?? '', [...(this.#shape.value.at(parent)?.fields?.keys() ?? [])]);
     const guess = closest === undefined ? '' : `Did you mean ${shown([...parent, closest].join('.'))}? `;
@@ -259,7 +268,16 @@ export class RowCheck {
     // A cell has the type of its column, and --allow blanks decides whether a single value may replace an object.
     const isCell = column !== undefined && this.#rules.header.length > 0;
     const isTypeDecided = isCell || typeOf(before) === typeOf(after) || droppedPaths(path, before, {}).length > 0;
-    return ofName ?? this.#judgeValue(root.at(path), path, after, isTypeDecided);
+    return ofName ?? this.#judgeValue(this.#shapeAt(path, before), path, after, isTypeDecided);
+  }
+
+  /** Returns the shape of a place. If a limit has dropped it, the value `before` of the stored row stands in. */
+  #shapeAt(path: readonly string[], before: unknown): Shape | undefined {
+    const [{ value: root }, type] = [this.#shape, typeOf(before)];
+    if (type === undefined || !root.mayHaveDropped(path)) return root.at(path);
+    const shape = new Shape();
+    shape.types.add(type);
+    return shape;
   }
 
   /** Compares the type of a value, and the names and types within it, with the `shape` of its place. */
