@@ -18,12 +18,14 @@ import {
   chownSync,
   closeSync,
   constants,
+  fchmodSync,
   fchownSync,
   fstatSync,
   lstatSync,
   mkdirSync,
   openSync,
   readdirSync,
+  readFileSync,
   readlinkSync,
   realpathSync,
   renameSync,
@@ -56,20 +58,49 @@ const isRoot = (): boolean => WAS_ROOT && hasRootId();
 const isWanted = (limit: FileAccess | undefined): limit is FileAccess =>
   limit !== undefined && (limit.uid > 0 || limit.gid > 0) && isRoot();
 
-/** Hands over a copy that the caller has just created. */
+/**
+ * True if a new copy in `directory` is handed over. A copy that stays root's changes only its group, so it is enough
+ * that the directory belongs to that group.
+ */
+function isPlaceOf(directory: string, limit: FileAccess): boolean {
+  const { uid, gid } = lstatSync(directory);
+  return uid === limit.uid || (limit.uid === 0 && gid === limit.gid);
+}
+
+/**
+ * Returns the bits of `mode` that the umask permits, or 0 if the umask is unknown. `process.umask()` is no alternative,
+ * because it clears the umask for a moment, while other threads may create files.
+ */
+function withinUmask(mode: number): number {
+  const status = HAS_DESCRIPTOR_PATHS ? ifPossible(() => readFileSync('/proc/self/status', 'latin1')) : undefined;
+  return mode & ~parseInt(/^Umask:\s*(\d+)/m.exec(status ?? '')?.[1] ?? '777', 8);
+}
+
+/**
+ * Changes the owner and the group, and then adds the group's bits of `mode`, as far as the limit allows. The entry
+ * could not have those bits earlier, because they would have applied to the group of root.
+ */
+function changeOwner(descriptor: number, limit: FileAccess, mode: number): void {
+  fchownSync(descriptor, limit.uid, limit.gid);
+  const found = fstatSync(descriptor);
+  const missing = mode & limit.mode & 0o070 & ~found.mode;
+  if (missing !== 0 && found.gid === limit.gid) fchmodSync(descriptor, (found.mode & 0o7777) | missing);
+}
+
+/** Hands over a file that the caller has just created as a copy. */
 export function handOverNew(descriptor: number, path: string, limit: FileAccess | undefined): void {
   if (!isWanted(limit)) return;
   ifPossible(() => {
-    if (lstatSync(dirname(placeOf(descriptor, path))).uid === limit.uid) fchownSync(descriptor, limit.uid, limit.gid);
+    if (isPlaceOf(dirname(placeOf(descriptor, path)), limit)) changeOwner(descriptor, limit, withinUmask(0o666));
   });
 }
 
 /** Implements `Fs.handOver`. */
-export function handOver(path: string, limit: FileAccess | undefined): void {
+export function handOver(path: string, limit: FileAccess | undefined, groupMode = 0): void {
   if (!isWanted(limit)) return;
   withEntryOfRoot(path, constants.O_RDONLY, (descriptor, found) => {
     if ((found.isDirectory() || found.isFile()) && placeOf(descriptor, path) === resolve(path)) {
-      fchownSync(descriptor, limit.uid, limit.gid);
+      changeOwner(descriptor, limit, groupMode);
     }
   });
 }
@@ -100,7 +131,7 @@ export function createDirectory(path: string, mode: number, limit?: FileAccess):
   const draft = limit === undefined ? draftFor(path) : undefined;
   mkdirSync(draft ?? path, mode);
   if (draft === undefined) {
-    if (isWanted(limit) && lstatSync(dirname(path)).uid === limit.uid) handOver(path, limit);
+    if (isWanted(limit) && isPlaceOf(dirname(path), limit)) handOver(path, limit, withinUmask(0o777));
     return;
   }
   try {

@@ -362,9 +362,9 @@ export class NodeFs implements Fs {
     }
   }
 
-  handOver(path: string, limit: FileAccess): void {
+  handOver(path: string, limit: FileAccess, groupMode?: number): void {
     try {
-      handOver(path, limit);
+      handOver(path, limit, groupMode);
     } catch (error) {
       throw toIoError('chown', path, error);
     }

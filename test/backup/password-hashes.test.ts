@@ -1,6 +1,6 @@
 /** The files of a target that hold password hashes are closed to other users, whatever the directory allows. */
 
-import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { chmodSync, chownSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
@@ -13,7 +13,7 @@ import { connectAndBackUp } from '../../src/tools/cluster-backup/backup-cluster.
 import { realDisk } from '../env/real-disk.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 import { SECRET, SecuredWorld } from '../server/access/secured-world.js';
-import { hasPosix } from '../support/requires.js';
+import { hasOptional, hasPosix } from '../support/requires.js';
 
 const SYSTEM = { columnFamily: SYSTEM_FAMILY };
 const modeOf = (path: string): number => statSync(path).mode & 0o777;
@@ -66,6 +66,39 @@ describe.runIf(hasPosix()).each([
     await follower.stop();
     const chunks = filesIn(target).filter((path) => readFileSync(path).includes(btoa('hashes')));
     expect(chunks.map(modeOf)).toEqual([expected]);
+  });
+});
+
+describe.runIf(hasOptional('root', process.getuid?.() === 0))('root, in a target of another group', () => {
+  const [APP, GROUP] = [1234, 2345];
+
+  it.each([
+    ['no folder', undefined, 0o002, 0o660, 0o750],
+    ['no folder', undefined, 0o022, 0o640, 0o750],
+    ['no folder', undefined, 0o077, 0o600, 0o700],
+    ['an open folder of root', [0, 0, 0o755], 0o022, 0o640, 0o750],
+    ['a closed folder of root', [0, 0, 0o700], 0o022, 0o640, 0o700],
+    ['a folder of a member', [APP, GROUP, 0o755], 0o022, 0o640, 0o750],
+  ] as const)('keeps the access of that group, given %s (case %#)', async (_, folder, umask, ofRecord, ofFolder) => {
+    const { db, target } = await openWorkdir(0o775);
+    const files = join(target, 'files');
+    chownSync(target, 0, GROUP);
+    await db.put(CATALOG_KEY, 'hashes', SYSTEM);
+    await db.flush();
+    if (folder !== undefined) {
+      await db.backup(target);
+      for (const path of filesIn(files)) rmSync(path);
+      chownSync(files, folder[0], folder[1]);
+      chmodSync(files, folder[2]);
+    }
+    process.umask(umask);
+    await db.backup(target);
+    const record = join(target, folder === undefined ? '000001.backup' : '000002.backup');
+    expect([modeOf(record), modeOf(files)]).toEqual([ofRecord, ofFolder]);
+    expect([statSync(record).gid, statSync(files).gid]).toEqual([GROUP, GROUP]);
+    const isReadByGroup = (path: string): boolean =>
+      (modeOf(path) & (statSync(path).gid === GROUP ? 0o040 : 0o004)) > 0;
+    expect(new Set(filesIn(files).map(isReadByGroup))).toEqual(new Set([umask !== 0o077]));
   });
 });
 

@@ -63,13 +63,18 @@ export class DirectoryCalls {
     const [fs, access] = [this.#fs, this.accessOf(path)];
     // The owner of the target can make a link lead to any directory of this process.
     if (fs.lstat(path)?.isDirectory !== true) return false;
-    if (access !== undefined && isSharedBeyond(access, limit)) {
+    const target = this.accessOf(fs.join(path, '..'));
+    // In a target that root shares with another group, a folder root:root is writable only because of root's umask.
+    const isSharedByRoot = target?.uid === 0 && limit.uid === 0 && target.gid === limit.gid && (limit.mode & 0o070) > 0;
+    const isLeftByRoot = isSharedByRoot && access?.uid === 0 && access.gid === 0;
+    if (access !== undefined && !isLeftByRoot && isSharedBeyond(access, limit)) {
       restrictAccess(fs, path, { ...access, mode: 0o770 });
       return false;
     }
     if (!restrictAccess(fs, path, limit)) return false;
-    const targetUid = this.accessOf(fs.join(path, '..'))?.uid ?? 0;
-    if (targetUid === limit.uid) fs.handOver?.(path, limit);
+    const targetUid = target?.uid ?? 0;
+    // The members of the new group keep the access that they had as other users.
+    if (targetUid === limit.uid) fs.handOver?.(path, limit, ((access?.mode ?? 0) & 0o007) << 3);
     // A folder of root counts as the target owner's, who gets it with all its files when root backs up a workdir
     // of that user.
     const folderUid = this.accessOf(path)?.uid ?? 0;
