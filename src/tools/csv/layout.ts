@@ -24,6 +24,8 @@ const TSV_DELIMITERS = ['\t', ',', ';', '|'];
 /** Excel's way to name the delimiter. A spreadsheet that saves the file again may quote and pad that line. */
 const SEPARATOR_LINE = /^"?sep=([^"\r\n])"?[,;\t]*(?:\r\n?|\n|$)/i;
 const BLANK_LINE = /^[\s,;|]*$/;
+/** Also matches empty cells in quotes. A separator must follow each, because four quotes are a cell with one quote. */
+const BLANK_QUOTED_LINE = /^[\s,;|]*(?:"[ \t]*"(?:[\s,;|]+|$))*$/;
 
 export interface CsvLayout extends Dialect {
   /** The offset and the number of the header line, or of the first row if the file has no header. */
@@ -47,11 +49,12 @@ export function findLayout(head: Buffer, options: CsvOptions, name: string): Csv
   const [separatorLine, separator] = SEPARATOR_LINE.exec(text) ?? [];
   const given = options.delimiter ?? separator;
   const usual = /\.tsv$/i.test(name) ? TSV_DELIMITERS : DELIMITERS;
+  const blank = hasQuotes === false ? BLANK_LINE : BLANK_QUOTED_LINE;
   const seen: Reading[] = [];
   const headers: Reading[] = [];
   let [line, count] = [0, 0];
   for (const { 0: content, index } of text.matchAll(/[^\r\n]*(?:\r\n?|\n|$)/g)) {
-    if ((++line === 1 && separatorLine !== undefined) || BLANK_LINE.test(content)) continue;
+    if ((++line === 1 && separatorLine !== undefined) || blank.test(content)) continue;
     if (line !== (headerLine ?? line)) continue;
     if (++count > HEADER_LINES_MAX) break;
     // The limit of the head may have cut the last line within a character.

@@ -88,6 +88,7 @@ it.each<[string, string | Buffer]>([
   ['CR', withEnds('\r')],
   ['no last line end', PLAIN.trimEnd()],
   ['empty rows', `\n,,\n${PLAIN},,\n\n , ,\n\x1a`],
+  ['empty rows with quotes', `"",""\n""; " "\r\n""\n${PLAIN}"","",""\n`],
   ['empty columns', withEnds(',,\n')],
   ['an empty first column', `,${withEnds('\n,')}`],
 ])('reads the same rows from a file with %s', async (_, file) => {
@@ -96,6 +97,7 @@ it.each<[string, string | Buffer]>([
 
 it.each<[string, string, number]>([
   ['rows', '1,a\n2,b\n', 3],
+  ['a cell that holds a quote', '"""",""\n', 2],
   ['a title', 'Stock,,\nas of May\n\n', 4],
   ['a title that is the name of the key column', 'ID\n', 2],
   ['a padded title that names the key column', 'Sorted by,ID,\nas of,May,\n', 3],
