@@ -3,7 +3,8 @@
  * is compared with the stored row of its key, with the indexes, and with the shape of all stored rows.
  *
  * A rule that depends on the absence of a field or a type returns UNSURE until the shape is complete. The row is then
- * judged again with more of the shape, so no refusal rests on a sample.
+ * judged again with more of the shape, so no refusal rests on a sample. A sample is enough to accept a new name in a
+ * map.
  */
 
 import { hasCode, NokvError } from '../../base/errors.js';
@@ -29,6 +30,8 @@ import type { SeenKeys } from './seen-keys.js';
 const READ_KEYS_MAX = 512;
 const READ_BYTES = 4 * 1024 * 1024;
 const FOLDED_NAMES_MAX = 1000;
+/** The number of stored objects that is enough to recognize a map. */
+const MAP_SAMPLE_OBJECTS = 1000;
 const UNSURE = 'unsure';
 const OR_MISMATCHES = 'or give --allow mismatches to store the rows as they are';
 
@@ -264,7 +267,9 @@ export class RowCheck {
   #judgeMerged({ path, column, isNew, isSame, before, after }: FieldChange): Verdict {
     if (isSame) return undefined;
     const { value: root } = this.#shape;
-    const ofName = isNew && column === undefined ? this.#judgeName(root.at(path.slice(0, -1)), path) : undefined;
+    const parent = root.at(path.slice(0, -1));
+    if (isNew && path.length > 1 && isNewInMap(parent, path.at(-1) ?? '')) return undefined;
+    const ofName = isNew && column === undefined ? this.#judgeName(parent, path) : undefined;
     // A cell has the type of its column, and --allow blanks decides whether a single value may replace an object.
     const isCell = column !== undefined && this.#rules.header.length > 0;
     const isTypeDecided = isCell || typeOf(before) === typeOf(after) || droppedPaths(path, before, {}).length > 0;
@@ -287,6 +292,7 @@ export class RowCheck {
     let verdict = judgesType ? this.#judgeTypes(shape, [value], `in ${shown(path.join('.'))}`, undefined) : undefined;
     const isList = Array.isArray(value);
     for (const [name, one] of isList || isPlainObject(value) ? Object.entries(value) : []) {
+      if (!isList && isNewInMap(shape, name)) continue;
       const inner = [...path, name];
       if (!isList) verdict ??= this.#judgeName(shape, inner);
       verdict ??= this.#judgeValue(isList ? shape?.element : shape?.fields?.get(name), inner, one);
@@ -465,6 +471,11 @@ const UNREADABLE: Objection = {
   problem: 'you may not read the stored rows, so the import cannot tell which fields they would lose',
   fix: 'Ask for a grant to read them, or give --replace to replace whole rows',
 };
+
+/** True if enough rows have shown that `shape` is a map, and none of them has the name or a type for it. */
+function isNewInMap(shape: Shape | undefined, name: string): boolean {
+  return shape !== undefined && shape.objects >= MAP_SAMPLE_OBJECTS && shape.isMap && shape.fields?.has(name) !== true;
+}
 
 function valueAt(value: unknown, path: readonly string[]): unknown {
   return path.reduce<unknown>(

@@ -2,8 +2,9 @@
 
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import Import from '../../../src/commands/import.js';
+import { StoredShape } from '../../../src/tools/decoded-rows/stored-shape.js';
 import { commandTarget } from '../support/command-target.js';
 import { runInProcess } from '../support/in-process.js';
 
@@ -43,4 +44,17 @@ it('claims no absence of a name that it has not kept, and compares its type with
   expect(await merge({ id: '0001', [long]: 1 })).toMatch(/cannot tell whether/);
   expect(await merge({ id: '0000', votes: { '109999@x': '2' } })).toMatch(/the file has text/);
   expect(await merge({ id: '0000', votes: { '109999@x': 2, other: 1 } })).toBe('merged');
+});
+
+it('adds a name to a map after a sample, but reads all rows before it refuses a field', async () => {
+  const rows = Array.from({ length: 2500 }, (_, i) => ({ votes: { [`user${i}`]: 1 }, addr: { zip: 1 } }));
+  const merge = await collectionOf([...rows, { addr: { city: 'Rome' } }]);
+  for (const id of ['0000', '2500']) {
+    const readMore = vi.spyOn(StoredShape.prototype, 'readMore');
+    expect(await merge({ id, votes: { [`new${id}`]: 1 } })).toBe('merged');
+    expect(readMore).toHaveBeenCalledTimes(1);
+  }
+  expect(await merge({ id: '2400', votes: { user2400: '1' } })).toMatch(/the file has text/);
+  expect(await merge({ id: '0000', addr: { city: 'Oslo' } })).toBe('merged');
+  expect(await merge({ id: '0000', addr: { zap: 1 } })).toMatch(/no stored row has the field/);
 });
