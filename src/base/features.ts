@@ -20,10 +20,14 @@ export const VERSIONS = {
   /** The cluster version. `nokv cluster upgrade` raises it once every store and PD member supports the new one. */
   cluster: {
     oldest: 4,
-    newest: 4,
+    newest: 5,
     features: {
       /** The cluster record has an encryption rule. Records of lower versions are still read, to upgrade them. */
       encryptionRule: 4,
+      /** A new defined collection defaults to the encoding `object`, which release 0.10.0 cannot read. */
+      objectRows: 5,
+      /** A store may confirm PD's leader itself, by asking another member of PD, the witness, for its term. */
+      timestampWitness: 5,
     },
   },
   /** The protocol between the members of a shared database and its owner. */

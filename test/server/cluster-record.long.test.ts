@@ -1,11 +1,14 @@
 /** The identity, the version and the default isolation of whole clusters on simulated machines. */
 
 import { beforeEach, describe, expect, it, vi } from 'vitest';
+import { VERSIONS } from '../../src/base/features.js';
 import { PACKAGE_VERSION } from '../../src/base/version.js';
 import type { InitialRegion } from '../../src/cluster/raftstore/region/initial-regions.js';
 import type * as Records from '../../src/cluster/rpc/messages/cluster-record.js';
 import type { ClusterAdmin } from '../../src/library/client/admin/cluster-admin.js';
+import { ClusterClient as ByteClient } from '../../src/library/client/cluster-client.js';
 import type { ClusterClient } from '../../src/library/client/index.js';
+import { reachCluster } from '../../src/library/client/reach-cluster.js';
 import type { NodeOptions } from '../../src/server/store/node.js';
 import { PORT, SimulatedCluster, timesOf } from '../support/simulated-cluster.js';
 import { SimulatedWorld } from '../support/simulated-world.js';
@@ -13,21 +16,22 @@ import { SimulatedWorld } from '../support/simulated-world.js';
 const past = vi.hoisted(() => ({
   /** First starts create the record of a cluster that was upgraded from release 0.4, which has no identity. */
   createsLegacy: false,
-  version: 4,
+  /** Replaces the version at which first starts create a cluster. */
+  version: undefined as number | undefined,
 }));
 
 vi.mock('../../src/cluster/rpc/messages/cluster-record.js', async (original) => {
   const records = await original<typeof Records>();
   const newClusterRecord: typeof records.newClusterRecord = (identity) => ({
     ...(past.createsLegacy ? records.LEGACY_RECORD : records.newClusterRecord(identity)),
-    version: past.version,
+    version: past.version ?? records.newClusterRecord(identity).version,
   });
   return { ...records, newClusterRecord };
 });
 
 beforeEach(() => {
   past.createsLegacy = false;
-  past.version = 4;
+  past.version = undefined;
 });
 
 const COMMON = { clusterId: 'nokv', times: timesOf(50) };
@@ -122,11 +126,12 @@ async function writeSkew(db: ClusterClient, options = {}): Promise<number> {
 }
 
 describe.each([
-  ['a new cluster', false, { version: 4, isolation: 'serializable' }],
+  ['a new cluster', false, { version: 5, isolation: 'serializable' }],
   ['an existing cluster', true, { version: 4, isolation: 'snapshot' }],
 ])('%s', (_name, isLegacy, settings) => {
   beforeEach(() => {
     past.createsLegacy = isLegacy;
+    if (isLegacy) past.version = VERSIONS.cluster.oldest;
   });
 
   it('gets one identity in every order of starts, also on stores that share no region', async () => {
@@ -208,7 +213,7 @@ it('a PD that is rebuilt from empty disks learns the record from the stores', as
   for (const member of range(3)) cluster.killPd(member);
   const empty = { workdir: '/new', isFirstStart: true };
   await world.settled(Promise.all(range(3).map((member) => cluster.startPd({ member, ...empty }))));
-  expect(await cluster.agreed()).toEqual({ ...record, version: 4, isolation: 'snapshot' });
+  expect(await cluster.agreed()).toEqual({ ...record, version: 5, isolation: 'snapshot' });
 });
 
 it('the members of an empty PD choose the same one of two clusters that call it', async () => {
@@ -232,7 +237,7 @@ it('add-peer takes an empty store, and refuses one of another cluster', async ()
   const stores = [{ storeId: 2, address: ours.address(2) }];
   await world.settled(ours.startStore(2, { clusterId: '', isJoining: true, stores }));
   expect((await add(ours.address(2))).voters).toEqual([1, 2]);
-  expect((await ours.agreed()).version).toBe(4);
+  expect((await ours.agreed()).version).toBe(5);
 });
 
 describe('a client', () => {
@@ -292,6 +297,27 @@ describe('the cluster version', () => {
     return new Cluster(world, 1, 1, 0).start();
   }
 
+  it('stays until it is raised, and then reaches all nodes and the connected clients', async () => {
+    past.version = 4;
+    const world = new SimulatedWorld(9);
+    const cluster = await new Cluster(world, 1, 3, 3).start();
+    await world.until(() => cluster.registered.length === 3);
+    await cluster.reboot(2);
+    const connect = async (): Promise<ByteClient> => {
+      const env = cluster.clientEnv();
+      const { calls, nodes } = await world.settled(reachCluster(env, cluster.addresses));
+      return new ByteClient(env, calls, nodes);
+    };
+    const db = await connect();
+    expect((await cluster.agreed()).version).toBe(4);
+    expect(db.hasClusterFeature('objectRows')).toBe(false);
+    const { before, after } = await cluster.command((admin) => admin.raiseVersion());
+    expect([before.record.version, after.record.version]).toEqual([4, 5]);
+    expect((await cluster.agreed()).version).toBe(5);
+    await world.until(() => db.hasClusterFeature('objectRows'), 3000);
+    expect((await connect()).hasClusterFeature('objectRows')).toBe(true);
+  });
+
   it('is raised only while all nodes answer', async () => {
     const world = new SimulatedWorld(9);
     const cluster = await new Cluster(world, 1, 3, 1).start();
@@ -309,9 +335,10 @@ describe('the cluster version', () => {
   });
 
   it.each([
-    ['with an identity', false],
-    ['without an identity', true],
-  ])('keeps clients out of an outdated cluster %s, but is shown and raised', async (_name, isLegacy) => {
+    ['with an identity', false, 4],
+    // The store runs this build, so it takes version 4 together with its identity while the command waits for that.
+    ['without an identity', true, 5],
+  ])('keeps clients out of an outdated cluster %s, but is shown and raised', async (_name, isLegacy, raised) => {
     past.createsLegacy = isLegacy;
     const world = new SimulatedWorld(9);
     const cluster = await startOutdated(world);
@@ -319,7 +346,7 @@ describe('the cluster version', () => {
     await expect(cluster.client()).rejects.toMatchObject(refusal);
     await expect(cluster.command((admin) => admin.setHistory(60_000))).rejects.toMatchObject(refusal);
     expect((await cluster.command((admin) => admin.settingsOfAnyVersion())).record.version).toBe(3);
-    expect((await cluster.command((admin) => admin.raiseVersion())).after.record.version).toBe(4);
+    expect((await cluster.command((admin) => admin.raiseVersion())).after.record.version).toBe(raised);
     await world.settled((await cluster.client()).put('a', '1'));
   });
 

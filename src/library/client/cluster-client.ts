@@ -26,6 +26,7 @@ import type { AtomicOptions, BatchInput, Key, RowEntry, Value, WriteOptions } fr
 import { detach } from '../../base/bytes/bytes.js';
 import type { Env } from '../../base/env.js';
 import { ClosedError, rangeError, typeError } from '../../base/errors.js';
+import { type Feature, hasFeature } from '../../base/features.js';
 import type { UserRange } from '../../base/key-range.js';
 import type { RangeEstimate } from '../../cluster/rpc/messages/kv.js';
 import type { NodeStatus } from '../../cluster/rpc/messages/status.js';
@@ -489,6 +490,15 @@ export class ClusterClient {
   /** Like `batch`, but never refused as overload, because admitted writes are waiting for it. @internal */
   writeExempt(operations: readonly BatchInput[]): Promise<void> {
     return this.#writer.write('put', operations, 'exempt');
+  }
+
+  /**
+   * True if the cluster version has the feature. Nodes send a raised version within about a second, so the answer may
+   * be false for a little too long, but is never true too early.
+   * @internal
+   */
+  hasClusterFeature(feature: Feature<'cluster'>): boolean {
+    return hasFeature('cluster', this.#nodes.record.version, feature);
   }
 
   /** See `ClusterCalls.rangeOf`. @internal */

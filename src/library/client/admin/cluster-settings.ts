@@ -11,6 +11,7 @@ import {
   type ClusterRecord,
   type DefaultIsolation,
   isBlank,
+  isOutdated,
   mergeRecords,
 } from '../../../cluster/rpc/messages/cluster-record.js';
 import { HISTORY_MS_MAX, HISTORY_MS_MIN } from '../../../cluster/rpc/messages/history-window.js';
@@ -79,13 +80,13 @@ export async function readSettings(session: AdminSession): Promise<ClusterSettin
 }
 
 /**
- * Raises the cluster version to the newest one of this build. Returns the settings from before and after.
+ * Raises the cluster version to `targetVersionOf`. Returns the settings from before and after.
  * @throws NokvError NOKV_REFUSED while a known node is older or unreachable
  */
 export async function raiseVersion(session: AdminSession): Promise<VersionChange> {
   const what = 'raise the cluster version';
-  const before = await readWithIdentity(session, ({ nodes, pdProblem }) => {
-    const blockers = nodes.filter(({ versionMax }) => versionMax < VERSIONS.cluster.newest);
+  const before = await readWithIdentity(session, ({ record: present, nodes, pdProblem }) => {
+    const blockers = nodes.filter(({ versionMax }) => versionMax < targetVersionOf(present));
     const reasons = blockers.map(reasonOf);
     if (pdProblem !== '') reasons.push(`the control plane cannot be asked: ${causeClause(pdProblem)}`);
     if (reasons.length === 0) return;
@@ -96,12 +97,20 @@ export async function raiseVersion(session: AdminSession): Promise<VersionChange
       details: { nodes: blockers.map(({ name }) => name).join(', ') },
     });
   });
-  const record = mergeRecords(before.record, { ...before.record, version: VERSIONS.cluster.newest });
+  const record = mergeRecords(before.record, { ...before.record, version: targetVersionOf(before.record) });
   const after = await write(what, before, record, session);
   if (after.record.encryption === record.encryption) return { before, after };
   // The encrypted stores have set the encryption rule. A plain backup trusts the record from now on, so the other
   // stores need it at once.
   return { before, after: await write(what, after, after.record, session) };
+}
+
+/**
+ * The version to which a cluster is raised, normally the newest one of this build. An outdated cluster cannot have a
+ * node of this build, so it is raised to the version at which its rolling upgrade can begin.
+ */
+function targetVersionOf(record: ClusterRecord): number {
+  return isOutdated(record) ? VERSIONS.cluster.oldest : VERSIONS.cluster.newest;
 }
 
 /**

@@ -131,7 +131,7 @@ it('leaves the version of a node that has learned only the identity to its clust
   expect(await runOn(world, 'pd', upgrade)).toMatchObject({ versionBefore: undefined, version: undefined });
   expect(await runOn(world, 'pd', readRecord)).toEqual(blank);
   await world.restart('pd');
-  await world.until(() => world.pd!.cluster.record.version === 4, 10_000);
+  await world.until(() => world.pd!.cluster.record.version === 5, 10_000);
 });
 
 it.each([

@@ -28,6 +28,7 @@ const INTERNAL = [
 /** Only the index layer calls these internal members, and the scenario `indexes` runs that layer. */
 const OF_INDEXES = [
   'ClusterClient.byteIndexHost',
+  'ClusterClient.hasClusterFeature',
   'ClusterScan.readAhead',
   'TransactionScan.readAhead',
   'ClusterTransaction.rowsForLayer',
