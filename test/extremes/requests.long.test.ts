@@ -124,6 +124,7 @@ const KINDS = Object.keys(samplesAt(0, 0)) as Call['kind'][];
 /** The calls that PD answers itself, or passes on to its own Raft group. */
 const PD_KINDS: readonly Call['kind'][] = [
   'timestamp',
+  'term',
   'ids',
   'report',
   'stores',

@@ -33,7 +33,7 @@ import { assertSafePointsAdvance, HISTORY_STEPS, nextSafePoints } from './safe-p
 import { DEFAULT_SCHEDULE, type ScheduleOptions, SILENT_MS } from './schedule/snapshot.js';
 import { forEachSlice, SLICE_LENGTH } from './slices.js';
 import { StoreCommands } from './store-commands.js';
-import { TsoAllocator } from './tso/allocator.js';
+import { type Confirmer, TsoAllocator } from './tso/allocator.js';
 
 /** The minimum interval between two rounds of persisting the registry and the safe points. */
 const ROUND_MS = 500;
@@ -148,9 +148,9 @@ export class Leadership {
   }
 
   /** Allocates timestamps and returns the first one. @throws (rejects) as TsoAllocator.timestamps */
-  timestamps({ count, above, oldest }: TimestampCall): Promise<number> {
+  timestamps({ count, above, oldest }: TimestampCall, confirmer: Confirmer): Promise<number> {
     this.#reads.record(this.#env.clock.monotonicMs(), oldest);
-    return this.allocator.timestamps({ count, above });
+    return this.allocator.timestamps({ count, above }, confirmer);
   }
 
   /** Processes the periodic report of a store, and resolves to the current safe points. */

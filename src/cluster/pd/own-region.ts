@@ -17,7 +17,7 @@ import type { NodeClocks } from '../raftstore/time/node-clocks.js';
 import type { Call, RequestId } from '../rpc/messages/calls.js';
 import type { ClusterRecord } from '../rpc/messages/cluster-record.js';
 import type { RowOperation, ScanCall } from '../rpc/messages/kv.js';
-import type { ControlPlaneMember } from '../rpc/messages/pd.js';
+import type { ControlPlaneMember, TermResult } from '../rpc/messages/pd.js';
 import { PD_REGION, pdMemberOf } from '../rpc/pd-region.js';
 import { keyOf, type PdRow } from './pd-rows.js';
 
@@ -85,6 +85,33 @@ export class OwnRegion {
   get leaderStore(): number {
     const peer = this.#peer;
     return peer?.region.stores.get(peer.leader) ?? 0;
+  }
+
+  /**
+   * Returns this member's report as a witness (link/witness.ts). A peer adopts a new term before it sends any vote in
+   * it, so the report proves that this member has not helped to elect a later leader. A member that has not heard from
+   * a leader since its start reports nothing, because its disk may have been set back.
+   */
+  witnessReport(): TermResult {
+    const peer = this.#peer;
+    const isIntact = peer?.problem === '' && peer.corruption === '' && peer.region.state === 'live';
+    if (isIntact && !peer.isLeader && peer.leader !== 0 && peer.region.confState.voters.includes(peer.region.peerId)) {
+      return { kind: 'term', term: peer.term, peerId: peer.region.peerId };
+    }
+    return { kind: 'term', term: 0, peerId: 0 };
+  }
+
+  /**
+   * Returns the peer id of the voter on a store, if this member leads in `term` and forms a quorum with that voter.
+   * Otherwise returns 0. A joint configuration needs two quorums, so it never qualifies.
+   */
+  quorumPartner(term: number, storeId: number): number {
+    const peer = this.#peer;
+    if (peer?.leadsWithWholeLog !== true || peer.term !== term) return 0;
+    const { confState, stores, peerId } = peer.region;
+    const { voters, votersOutgoing } = confState;
+    if (votersOutgoing.length > 0 || voters.length > 3 || !voters.includes(peerId)) return 0;
+    return voters.find((id) => id !== peerId && stores.get(id) === storeId) ?? 0;
   }
 
   /** The clocks of the other members. The leader adds those of the stores. */

@@ -1,7 +1,7 @@
 /**
  * The RPC service of a PD member. Raft messages and admin commands for PD's own region go to the underlying store. Only
- * the PD leader serves timestamps, ids, store reports and views. PD holds no user data, so it redirects key-value
- * requests to the stores.
+ * the PD leader serves timestamps, ids, store reports and views, and a follower serves as the witness of timestamps. PD
+ * holds no user data, so it redirects key-value requests to the stores.
  */
 
 import type { Clock, Env } from '../../base/env.js';
@@ -15,6 +15,7 @@ import type { Store } from '../raftstore/store.js';
 import type { NearKeys } from '../rpc/messages/admin.js';
 import type { Request, Result, RpcResponse } from '../rpc/messages/calls.js';
 import type { Remote } from '../rpc/messages/cluster-record.js';
+import type { TimestampCall } from '../rpc/messages/pd.js';
 import type { PeerMessage } from '../rpc/messages/peer.js';
 import type { NodeStatus, StoreAddress } from '../rpc/messages/status.js';
 import { isPdStore, PD_REGION } from '../rpc/pd-region.js';
@@ -80,13 +81,14 @@ export class PdService implements StoreService {
     switch (call.kind) {
       case 'timestamp':
         this.#contact.record();
-        return this.#allocate(async (leadership) => {
-          const first = await leadership.timestamps(call);
-          this.#timestamps += call.count;
-          return first;
-        });
+        return this.#serve(() => this.#allocateTimestamps(call));
+      case 'term':
+        // This is no contact with a store. Followers get these requests while the leader is reachable.
+        return this.#respond(found(this.#region.witnessReport()));
       case 'ids':
-        return this.#allocate((leadership) => leadership.allocator.ids(call.count));
+        return this.#serve(async () => {
+          return { kind: 'numbers', first: await (await this.#loadedLeadership()).allocator.ids(call.count) };
+        });
       case 'report':
         return this.#serve(async () => {
           const leadership = await this.#loadedLeadership();
@@ -127,10 +129,14 @@ export class PdService implements StoreService {
     return this.#store.handle({ ...request, regionId: regionId || PD_REGION }, isGone);
   }
 
-  #allocate(first: (leadership: Leadership) => Promise<number>): Promise<RpcResponse> {
-    return this.#serve(async () => {
-      return { kind: 'numbers', first: await first(await this.#loadedLeadership()) };
-    });
+  /** Leaves the confirmation of the leadership to the caller if its witness and this member are a quorum. */
+  async #allocateTimestamps(call: TimestampCall): Promise<Result> {
+    const leadership = await this.#loadedLeadership();
+    const { term } = leadership;
+    const witnessPeerId = call.witness === undefined ? 0 : this.#region.quorumPartner(term, call.witness);
+    const first = await leadership.timestamps(call, witnessPeerId === 0 ? 'leader' : 'caller');
+    this.#timestamps += call.count;
+    return witnessPeerId === 0 ? { kind: 'numbers', first } : { kind: 'unconfirmed', first, term, witnessPeerId };
   }
 
   async #serve(work: () => Result | Promise<Result>): Promise<RpcResponse> {

@@ -18,7 +18,7 @@ import type { Peer } from './peer.js';
 /** A round that takes longer holds back no further writes, so that a region without a quorum cannot stop the others. */
 export const ROUND_MS_MAX = 25;
 /** A store or PD counts as near if the minimum round-trip time of its connection is at most this long. */
-const NEAR_MS = 0.75;
+export const NEAR_MS = 0.75;
 
 export interface RoundsHost {
   readonly env: Pick<Env, 'clock' | 'simulation'>;

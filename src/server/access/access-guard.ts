@@ -108,8 +108,8 @@ export class AccessGuard implements AccessControl {
     if (permissions.writable.isAll) return this.#service.handle(request, isGone, caller);
     if (call.kind === 'timestamp') {
       // PD would move its time up to `above`. A real version is behind PD's time, or will be after the next report of
-      // its store.
-      const unbounded = call.above === 0 ? request : { ...request, call: { ...call, above: 0 } };
+      // its store. The witness is dropped too, because `amend` checks only confirmed timestamps against the bound.
+      const unbounded = call.above === 0 ? request : { ...request, call: { ...call, above: 0, witness: undefined } };
       const admission = this.#pacer.wait(call.count, isGone);
       if (admission === undefined) return this.#service.handle(unbounded, isGone, caller);
       return admission.then((mayProceed) =>

@@ -102,6 +102,7 @@ const RULES: { readonly [C in Call as C['kind']]: Rule<C> } = {
   compact: admin,
   recover: admin,
   report: peer,
+  term: peer,
 };
 
 /** Returns the permission that the caller lacks for this request, or undefined if the request is allowed. */

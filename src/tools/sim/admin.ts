@@ -5,6 +5,7 @@
 
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
+import { PD_REGION, pdStoreId } from '../../cluster/rpc/pd-region.js';
 import { ClusterAdmin } from '../../library/client/admin/cluster-admin.js';
 import { ClusterStatus } from '../../library/client/admin/cluster-status.js';
 import type { CompactOptions } from '../../library/client/admin/compact.js';
@@ -67,6 +68,16 @@ export class SimAdmin {
 
   lead(region: number, store: number): Promise<number> {
     return this.#admin.transferLeader(region, store);
+  }
+
+  /** Tells the PD leader at `address` to hand its leadership to a member. It does not wait for the election. */
+  async leadPd(address: string, member: number): Promise<void> {
+    await this.#admin.call('status', address, { kind: 'lead', storeId: pdStoreId(member) }, { regionId: PD_REGION });
+  }
+
+  /** Gets one timestamp through the store at `address`. */
+  async timestamp(address: string): Promise<number> {
+    return (await this.#admin.call('numbers', address, { kind: 'timestamp', count: 1, above: 0, oldest: 0 })).first;
   }
 
   /** Splits the region that contains `key` at that key. */

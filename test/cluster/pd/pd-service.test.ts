@@ -142,7 +142,7 @@ describe('PdService', () => {
       await pd.settled(pd.ask(client));
     }
     const call = { kind: 'timestamp', count: 1, above: 0, oldest: 0 } as const;
-    await expect(pd.settled(old?.timestamps(call) ?? Promise.resolve(0))).rejects.toMatchObject({
+    await expect(pd.settled(old?.timestamps(call, 'leader') ?? Promise.resolve(0))).rejects.toMatchObject({
       code: 'NOKV_NOT_LEADER',
     });
     expect(pd.judge).toMatchObject({ count: 3, problem: '' });

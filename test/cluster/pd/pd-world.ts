@@ -1,6 +1,7 @@
 /** Runs PD on simulated machines, with clients that request timestamps and a record of the responses. */
 
 import { PdLink } from '../../../src/cluster/pd/link/pd-link.js';
+import { newClusterRecord } from '../../../src/cluster/rpc/messages/cluster-record.js';
 import { startJob } from '../../../src/engine/jobs.js';
 import { joinPd } from '../../../src/server/pd/serve-pd.js';
 import { Machine, type MachineOptions } from '../../../src/tools/sim/world/machine.js';
@@ -28,6 +29,22 @@ export class PdWorld extends SimulatedCluster {
 
   override get addresses(): string[] {
     return [...this.pdAddresses().values()];
+  }
+
+  /** Gives all members the record of a cluster, which they would otherwise get from its stores. */
+  async setVersion(version: number): Promise<void> {
+    const record = { ...newClusterRecord(7), version };
+    await this.settled(Promise.all([...this.members.values()].map(({ cluster }) => cluster.merge(record))));
+  }
+
+  /** Sets the one-way delay between the members and the client with this number, which counts from 1. */
+  setDistance(client: number, delayUs: number): void {
+    for (const member of this.pdIds) {
+      const [own, other] = [`10.0.2.${client}`, this.pdHost(member)];
+      for (const link of [this.net.link(own, other), this.net.link(other, own)]) {
+        link.options = { ...link.options, delayUs, jitterUs: 0 };
+      }
+    }
   }
 
   /** Starts a member on an empty disk, and adds it to the running PD. */

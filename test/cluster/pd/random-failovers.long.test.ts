@@ -102,6 +102,9 @@ describe('PD timestamps', () => {
       // These clients know one member and have a long timeout, so they would accept a response from a deposed leader.
       const loyal = pd.addresses.map((address) => pd.client([address], 1500));
       const clients = [pd.client(), pd.client(), ...loyal];
+      // The last client is so distant that it uses witnesses.
+      await pd.setVersion(5);
+      pd.setDistance(clients.length, 1000);
       const asking = clients.map((client) => askOn(pd, client, random, () => isOver));
       for (let i = 0; i < 25; i++) {
         await pd.pass(200 + random.below(2000));

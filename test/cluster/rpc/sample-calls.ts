@@ -142,7 +142,8 @@ export function samplesAt(ts: number, nowMs: number): Record<Call['kind'], reado
     ],
     'drop-history': [{ kind: 'drop-history' }],
     'realign-time': [{ kind: 'realign-time' }],
-    timestamp: [{ kind: 'timestamp', count: 1, above: ts, oldest: ts }],
+    timestamp: [{}, { witness: 2 }].map((more) => ({ kind: 'timestamp', count: 1, above: ts, oldest: ts, ...more })),
+    term: [{ kind: 'term' }],
     ids: [{ kind: 'ids', count: 1 }],
     report: [{ kind: 'report', status, oldest: ts }],
     stores: (['look', 'drain', 'return', 'remove'] as const).map((step) => ({

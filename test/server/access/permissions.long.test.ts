@@ -64,7 +64,7 @@ const ALLOWED: Record<Call['kind'], readonly Identity[]> = {
     reserve: WRITERS,
     execute: ALL_WRITERS,
   },
-  ...{ ingest: WRITERS, piece: WRITERS, assemble: WRITERS, view: MONITORS, report: PEERS },
+  ...{ ingest: WRITERS, piece: WRITERS, assemble: WRITERS, view: MONITORS, report: PEERS, term: PEERS },
   ...{ lead: ADMINS, members: ADMINS, split: ADMINS, merge: ADMINS, join: ADMINS, forget: ADMINS },
   ...{ 'drop-history': ADMINS, 'realign-time': ADMINS, recover: ADMINS, digest: ADMINS },
   ...{ ids: ADMINS, stores: ADMINS, record: ADMINS, access: ADMINS, compact: ADMINS },

@@ -109,6 +109,13 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     edits: [edit('cluster/raftstore/read/read-queue.ts', '(this.#latest?.issuedUpTo ?? 0)', 'this.#host.issuedUpTo()')],
   },
   {
+    name: 'witness: a store does not compare the term of the witness with that of the PD leader',
+    stormMs: 0,
+    seed: 3,
+    breaks: ['fresh-reads'],
+    edits: [edit('cluster/pd/link/witness.ts', 'report.term === claim.term && ', '')],
+  },
+  {
     name: 'client: the writes of a key do not wait for each other',
     scenario: 'order',
     breaks: ['client-order'],

@@ -4,14 +4,14 @@
  *
  * The timestamps that callers need in one turn of the event loop are fetched with one request. Timestamps are never
  * prefetched: a timestamp must be later than everything that was allocated before the call, so the request must be sent
- * after the call.
+ * after the call. A distant leader is confirmed through a witness (witness.ts).
  */
 
 import type { Env } from '../../../base/env.js';
 import { ClosedError, NokvError, TimeoutError } from '../../../base/errors.js';
 import type { Call, Failure, Result, RpcResponse } from '../../rpc/messages/calls.js';
 import type { ClusterRecord, RecordHolder } from '../../rpc/messages/cluster-record.js';
-import type { Pd, SafePoints, StoresCall, StoresReport } from '../../rpc/messages/pd.js';
+import type { Pd, SafePoints, StoresCall, StoresReport, UnconfirmedResult } from '../../rpc/messages/pd.js';
 import type { NodeStatus, StoreLoad } from '../../rpc/messages/status.js';
 import type { CallerIdentity } from '../../rpc/net/caller.js';
 import { TurnOutbox } from '../../rpc/net/turn-outbox.js';
@@ -19,6 +19,7 @@ import { TIMESTAMPS_MAX } from '../tso/timestamps.js';
 import { PdConnection } from './pd-connection.js';
 import { type MemberMemory, PdMembers } from './pd-members.js';
 import { type PdRequest, type PdRequestHost, SingleRequest, TimestampRequest } from './pd-request.js';
+import { Witnesses } from './witness.js';
 
 export interface PdLinkOptions {
   /** The addresses of all PD members, or of some of them if the caller uses `discoverMembers`. */
@@ -62,6 +63,7 @@ export class PdLink implements Pd, PdRequestHost {
   readonly #env: Env;
   readonly #timestampMs: number;
   readonly #members: PdMembers;
+  readonly #witnesses: Witnesses;
   /** When a member is next asked for the members, in monotonic milliseconds. */
   #membersDueMs = 0;
   readonly #onReported: PdLinkOptions['onReported'];
@@ -86,6 +88,7 @@ export class PdLink implements Pd, PdRequestHost {
     this.#onReported = options.onReported;
     this.#env = env;
     this.#timestampMs = timestampMs;
+    this.#witnesses = new Witnesses(env.clock);
     const outbox = new TurnOutbox(env.clock);
     const onOpen = (connection: PdConnection): void => {
       this.#members.requestFrom(connection);
@@ -226,8 +229,29 @@ export class PdLink implements Pd, PdRequestHost {
     request.connection = connection;
     request.attempts++;
     request.askedMs = this.#env.clock.monotonicMs();
-    if (connection === undefined) this.#idle.push(request);
-    else connection.send(request);
+    if (connection === undefined) {
+      this.#idle.push(request);
+      return;
+    }
+    if (request instanceof TimestampRequest && request.attempts === 1 && connection === this.#leader) {
+      request.witness = this.#witnesses.ask(connection, this.#connections, () => (request.isSent = true));
+    }
+    connection.send(request);
+  }
+
+  /** Releases the timestamps if the witness confirms the leader. Otherwise the leader has to ask a quorum. */
+  #awaitWitness(request: TimestampRequest, claim: UnconfirmedResult): void {
+    if (request.attempts === 1) request.connection?.recordRoundTrip(request.askedMs);
+    const onConfirmed = (): void => {
+      if (this.#finish(request)) request.resolve({ kind: 'numbers', first: claim.first });
+    };
+    const onDoubt = (): void => {
+      // A later attempt is under way if the leader was silent for too long.
+      if (request.isSettled || request.attempts > 1) return;
+      if (this.#isClosed) this.#retry(request);
+      else this.#send(request);
+    };
+    request.witness?.check(claim, onConfirmed, onDoubt);
   }
 
   #choose(): PdConnection | undefined {
@@ -259,6 +283,10 @@ export class PdLink implements Pd, PdRequestHost {
   }
 
   answered(request: PdRequest, { result, failure }: RpcResponse): void {
+    if (result?.kind === 'unconfirmed') {
+      if (request instanceof TimestampRequest) this.#awaitWitness(request, result);
+      return;
+    }
     const { connection } = request;
     if (result?.kind !== 'numbers') this.#refreshMembers(connection);
     if (result !== undefined) {

@@ -7,6 +7,7 @@ import type { Timer } from '../../../base/env.js';
 import type { Call, Request, Result, RpcResponse } from '../../rpc/messages/calls.js';
 import type { PendingRequest } from '../../rpc/net/client-connection.js';
 import type { PdConnection } from './pd-connection.js';
+import type { WitnessQuestion } from './witness.js';
 
 /** Receives the outcome of each attempt, and decides whether and where to retry. */
 export interface PdRequestHost {
@@ -86,10 +87,12 @@ export class TimestampRequest extends PdRequest {
   count = 0;
   #above = 0;
   /**
-   * True once the request has been sent. Later callers need a new request, because PD may have served this one before
-   * they arrived.
+   * True once the request or the question to its witness has been sent. Later callers need a new request, because PD
+   * may have served or confirmed this one before they arrived.
    */
   isSent = false;
+  /** Only the first attempt has a witness. */
+  witness: WitnessQuestion | undefined = undefined;
 
   add(waiter: Waiter): void {
     this.waiters.push(waiter);
@@ -99,7 +102,8 @@ export class TimestampRequest extends PdRequest {
 
   protected override call(): Call {
     this.isSent = true;
-    return { kind: 'timestamp', count: this.count, above: this.#above, oldest: 0 };
+    const witness = this.attempts === 1 ? this.witness?.storeId : undefined;
+    return { kind: 'timestamp', count: this.count, above: this.#above, oldest: 0, witness };
   }
 
   override resolve(result: Result): void {

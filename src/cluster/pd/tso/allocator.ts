@@ -37,6 +37,9 @@ export interface AllocatorHost {
   readonly servesWithoutReports: boolean;
 }
 
+/** Who asks a quorum whether the leader still leads. A caller does so through a witness (link/witness.ts). */
+export type Confirmer = 'leader' | 'caller';
+
 interface Waiter extends TimestampDemand {
   readonly resolve: (first: number) => void;
   readonly reject: (reason: unknown) => void;
@@ -116,12 +119,12 @@ export class TsoAllocator {
   }
 
   /** Returns the first one. @throws (rejects) NokvError NOKV_BUSY while PD waits for reports; as TimestampQueue.take */
-  async timestamps(wanted: TimestampDemand): Promise<number> {
+  async timestamps(wanted: TimestampDemand, confirmer: Confirmer): Promise<number> {
     this.#mustBeReady('timestamps');
     // A stored timestamp bound tells the next leader that the recovery is over.
     if (this.#recovery === 'storing') await this.#idBound.raise(0);
     this.#recovery = 'done';
-    return this.#queue.take(wanted);
+    return confirmer === 'leader' ? this.#queue.take(wanted) : this.#queue.takeUnconfirmed(wanted);
   }
 
   /**
@@ -226,7 +229,7 @@ function missingRegion(routes: readonly KnownRoute[]): string {
  * Batches the timestamp requests of one PD term. Before it serves a batch, the leader confirms with a quorum that it
  * still leads. The confirmation starts after the last request of the batch arrived, so a deposed leader never returns a
  * timestamp below one that its successor has already allocated. Requests that arrive during a confirmation form the
- * next batch.
+ * next batch. A request whose caller confirms the leadership bypasses the batches.
  */
 class TimestampQueue {
   readonly #region: OwnRegion;
@@ -251,6 +254,18 @@ class TimestampQueue {
     });
   }
 
+  /** Like `take`, but asks no quorum. It waits only if the bound must be raised. */
+  takeUnconfirmed({ count, above }: TimestampDemand): Promise<number> {
+    return new Promise((resolve, reject) => {
+      this.#answer({ count, above, resolve, reject }).then(() => this.#keepReserve(), reject);
+    });
+  }
+
+  /** Raises the bound in the background before it is reached. After a failure, a later request tries again. */
+  #keepReserve(): void {
+    if (this.#timestamps.isLow) this.#bound.raise(0).catch(() => undefined);
+  }
+
   async #serve(): Promise<void> {
     this.#isServing = true;
     while (this.#waiting.length > 0) {
@@ -263,7 +278,7 @@ class TimestampQueue {
         // Rejecting a request that has already been resolved has no effect.
         for (const { reject } of waiters) reject(error);
       }
-      if (this.#timestamps.isLow) this.#bound.raise(0).catch(() => undefined);
+      this.#keepReserve();
     }
     this.#isServing = false;
   }

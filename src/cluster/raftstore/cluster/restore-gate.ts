@@ -46,6 +46,7 @@ const IS_GATED: Readonly<Record<Call['kind'], boolean>> = {
   access: false,
   recover: false,
   timestamp: false,
+  term: false,
   ids: false,
   report: false,
   stores: false,

@@ -1,22 +1,27 @@
 /** The wire format of calls to PD and their results (docs/internals/formats/rpc.md). */
 
 import { type Codec, int, list, oneOf, struct, text, variant, type Variants } from '../../../base/bytes/schema.js';
-import type { PdCall, PdResult, ReportedOperator, ReportedStore } from './pd.js';
+import type { PdCall, PdResult, ReportedOperator, ReportedStore, TimestampCall } from './pd.js';
 import { REPORT_CALL } from './status-codec.js';
 import {
   CALL_IDS,
   CALL_REPORT,
   CALL_STORES,
+  CALL_TERM,
   CALL_TIMESTAMP,
   CALL_VIEW,
   RESULT_NUMBERS,
   RESULT_REPORT,
   RESULT_STORES,
+  RESULT_TERM,
+  RESULT_UNCONFIRMED,
   RESULT_VIEW,
 } from './tags.js';
+import { Trailer } from './trailer.js';
 
 export const PD_CALLS: Variants<PdCall, 'kind'> = {
   timestamp: variant(CALL_TIMESTAMP, { count: int, above: int, oldest: int }),
+  term: variant(CALL_TERM, {}),
   ids: variant(CALL_IDS, { count: int }),
   report: { tag: CALL_REPORT, body: REPORT_CALL },
   stores: variant(CALL_STORES, {
@@ -25,6 +30,8 @@ export const PD_CALLS: Variants<PdCall, 'kind'> = {
   }),
   view: variant(CALL_VIEW, { name: text }),
 };
+
+export const TIMESTAMP_TRAILER = new Trailer<Pick<TimestampCall, 'witness'>>({ witness: [1, int] });
 
 const ROUNDED: Codec<number> = { ...int, write: (writer, ms) => writer.varint(Math.round(ms)) };
 
@@ -55,6 +62,8 @@ const OPERATOR = struct<ReportedOperator>({
 
 export const PD_RESULTS: Variants<PdResult, 'kind'> = {
   numbers: variant(RESULT_NUMBERS, { first: int }),
+  unconfirmed: variant(RESULT_UNCONFIRMED, { first: int, term: int, witnessPeerId: int }),
+  term: variant(RESULT_TERM, { term: int, peerId: int }),
   report: variant(RESULT_REPORT, { safePoint: int, released: int }),
   stores: variant(RESULT_STORES, { stores: list(STORE), operators: list(OPERATOR) }),
   view: variant(RESULT_VIEW, { json: text }),

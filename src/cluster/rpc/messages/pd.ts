@@ -18,6 +18,33 @@ export interface TimestampCall {
    * The oldest timestamp at which the caller still reads, or 0. PD keeps the safe point below it for another minute.
    */
   readonly oldest: number;
+  /**
+   * The store id of the PD member that the caller asks for its term at the same time. PD's leader may then respond with
+   * an UnconfirmedResult. A store that forwards the call ignores this field.
+   */
+  readonly witness?: number | undefined;
+}
+
+/** Timestamps from a leader that has not asked a quorum. The caller may use them only after a matching TermResult. */
+export interface UnconfirmedResult {
+  readonly kind: 'unconfirmed';
+  readonly first: number;
+  /** The term of the leader. */
+  readonly term: number;
+  /** The peer id of the voter that the leader knows on the store of the witness. */
+  readonly witnessPeerId: number;
+}
+
+/** Asks a PD member, as the witness of a request for timestamps, for its term. It needs cluster version 5. */
+export interface TermCall {
+  readonly kind: 'term';
+}
+
+/** Both numbers are 0 unless the member is an intact voter that follows a leader. */
+export interface TermResult {
+  readonly kind: 'term';
+  readonly term: number;
+  readonly peerId: number;
 }
 
 /** Allocates consecutive ids for stores and regions. */
@@ -135,10 +162,12 @@ export interface ReportedOperator {
   readonly tookMs: number;
 }
 
-export type PdCall = TimestampCall | IdsCall | ReportCall | StoresCall | ViewCall;
+export type PdCall = TimestampCall | TermCall | IdsCall | ReportCall | StoresCall | ViewCall;
 
 export type PdResult =
   | AllocationResult
+  | UnconfirmedResult
+  | TermResult
   | ({ readonly kind: 'report' } & SafePoints)
   | ({ readonly kind: 'stores' } & StoresReport)
   | { readonly kind: 'view'; readonly json: string };

@@ -18,7 +18,7 @@ import { FOLLOW_CALLS, SURVEY_TRAILER } from './follow-codec.js';
 import { BULK_CALLS } from './ingest-codec.js';
 import { readKvCall, writeKvCall } from './kv-codec.js';
 import type { KvCall } from './kv.js';
-import { PD_CALLS } from './pd-codec.js';
+import { PD_CALLS, TIMESTAMP_TRAILER } from './pd-codec.js';
 import { STATUS_TRAILER } from './status-codec.js';
 import { CALL_AFTER, CALL_EXECUTE, CALL_OF_HOLDER, CALL_OF_RESTORE } from './tags.js';
 import { readTxnCall, writeTxnCall } from './txn-codec.js';
@@ -67,6 +67,7 @@ export function writeRequest(
   }
   writeCall(writer, call);
   if (call.kind === 'report') STATUS_TRAILER.write(writer, call.status, protocol);
+  else if (call.kind === 'timestamp') TIMESTAMP_TRAILER.write(writer, call, protocol);
   else if (call.kind === 'survey') SURVEY_TRAILER.write(writer, call, protocol);
   else if (call.kind === 'record' && call.merge !== undefined) RECORD_TRAILER.write(writer, call.merge, protocol);
   writer.end();
@@ -123,6 +124,7 @@ export function readRequest(reader: FieldReader): Request {
 function withTrailer(call: Call, reader: FieldReader): Call {
   if (reader.isDone) return call;
   if (call.kind === 'report') return { ...call, status: STATUS_TRAILER.read(reader, call.status) };
+  if (call.kind === 'timestamp') return TIMESTAMP_TRAILER.read(reader, call);
   if (call.kind === 'survey') return SURVEY_TRAILER.read(reader, call);
   if (call.kind !== 'record' || call.merge === undefined) return call;
   return { kind: 'record', merge: withRecordTrailer(call.merge, reader) };

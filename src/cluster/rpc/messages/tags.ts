@@ -49,6 +49,7 @@ export const CALL_GET_VERSIONS = 66;
 /** Precedes the tag of a write that names its predecessors. */
 export const CALL_AFTER = 67;
 export const CALL_COMPACT = 70;
+export const CALL_TERM = 71;
 
 export const RESULT_FAILURE = 0;
 export const RESULT_WRITE = 1;
@@ -77,3 +78,5 @@ export const RESULT_GET_VERSIONS = 34;
 /** A WriteResult with a value. */
 export const RESULT_WRITE_VALUE = 35;
 export const RESULT_COMPACT = 38;
+export const RESULT_TERM = 39;
+export const RESULT_UNCONFIRMED = 40;

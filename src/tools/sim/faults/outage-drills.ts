@@ -51,6 +51,9 @@ const PD_OUTAGE_MS_MIN = 4_000;
 const IDLE_MS = 2_500;
 /** Longer than an election, and shorter than the silence after which a client closes its connection. */
 const FREEZE_MS = 2_500;
+/** A store finds PD's new leader within this time, and the old leader has timestamps left below its bound. */
+const PD_FREEZE_MS = 150;
+const PD_HANDOVERS = 3;
 const KEY = 'flag';
 
 /** Repeats a call until it succeeds. @throws Violation with the text `otherwise` if that takes longer than `ms` */
@@ -202,6 +205,51 @@ export const FROZEN_LEADER: OutageDrill = {
   },
 };
 
+/**
+ * PD's leader hands its leadership over, hears nothing of the election, and freezes. When it wakes, it still believes
+ * that it leads, and one store still sends it requests. That store is far enough away to use a witness, and must not
+ * accept a timestamp below those of the successor. An election after a timeout would not show the fault, because the
+ * old leader's time has passed its stored bound by then.
+ */
+export const FROZEN_PD_LEADER: OutageDrill = {
+  kind: 'pd',
+  drawShape: (random) => ({
+    pdMembers: 3,
+    link: { delayUs: pick(random, 500, 1000, 2000), jitterUs: 200, bytesPerUs: 100, lossPerMille: 0 },
+  }),
+  async run(run, random) {
+    const { world, cluster } = run;
+    const { net, pdMembers } = cluster;
+    await connect(run, run.newMachine('client'));
+    const admin = new SimAdmin(run.newMachine('operator').start().env, cluster.addresses);
+    let highest = 0;
+    const getTimestamp = (store: Store): Promise<void> =>
+      insist(run, 'PD has a majority, but a store gets no timestamp', RECOVERY_MS, async () => {
+        const timestamp = await admin.timestamp(cluster.addressOf(store));
+        // A snapshot at such a timestamp would lack the writes that were acknowledged with the higher one.
+        if (timestamp <= highest) cluster.fail(new Violation('fresh-reads', 'the timestamps of PD have gone back'));
+        highest = timestamp;
+      });
+    for (let i = 0; i < PD_HANDOVERS; i++) {
+      await run.pass(IDLE_MS);
+      const [loyal, other] = sample(random, cluster.stores) as [Store, Store];
+      await getTimestamp(loyal);
+      const deposed = cluster.pdLeader as Store;
+      const successor = pick(random, ...pdMembers.filter((member) => member !== deposed));
+      // The handover needs a successor that has acknowledged the whole log.
+      await run.pass(RETRY_MS / 4);
+      world.note(`${deposed.machine.name} hands over to ${successor.machine.name}, hears nothing, and stands still`);
+      for (const link of linksAcross(net, [deposed], pdMembers, 'inwards')) link.cut();
+      await run.problemOf(admin.leadPd(cluster.addressOf(deposed), successor.id), TIMEOUT_MS);
+      await run.pass(RECOVERY_MS, () => cluster.pdLeader !== deposed);
+      deposed.machine.process?.stall(PD_FREEZE_MS * 1000);
+      await getTimestamp(other);
+      await getTimestamp(loyal);
+      net.healAll();
+    }
+  },
+};
+
 /** Returns the links between a deposed leader and the stores that now follow another leader. */
 function linksToFollowers({ cluster }: SimRun, deposed: Store): Link[] {
   const followers = cluster.stores.filter((store) => store !== cluster.leader);
@@ -214,7 +262,7 @@ function linksToFollowers({ cluster }: SimRun, deposed: Store): Link[] {
  */
 export async function maybeRunOutageDrills(storm: World, kinds: readonly FaultKind[]): Promise<void> {
   if (!kinds.includes('lasting') || storm.seed % SEEDS_PER_ROUND !== OWN_SEED) return;
-  for (const drill of [PD_OUTAGE, SILENT_LEADER, FROZEN_LEADER]) {
+  for (const drill of [PD_OUTAGE, SILENT_LEADER, FROZEN_LEADER, FROZEN_PD_LEADER]) {
     // With no other kind named, all faults are allowed.
     if (kinds.length === 1 || kinds.includes(drill.kind)) await runOutageDrill(storm.again(), drill);
   }

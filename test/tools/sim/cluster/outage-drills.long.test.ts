@@ -3,6 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import {
   FROZEN_LEADER,
+  FROZEN_PD_LEADER,
   PD_OUTAGE,
   runOutageDrill,
   SILENT_LEADER,
@@ -23,5 +24,9 @@ describe.each(SEEDS)('with seed %d', (seed) => {
 
   it('a frozen leader that was deposed serves no new snapshot', async () => {
     await expect(runOutageDrill(new World(seed), FROZEN_LEADER)).resolves.toBeUndefined();
+  });
+
+  it('a store accepts no timestamp from a frozen PD leader that was deposed', async () => {
+    await expect(runOutageDrill(new World(seed), FROZEN_PD_LEADER)).resolves.toBeUndefined();
   });
 });
