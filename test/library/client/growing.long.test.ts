@@ -40,6 +40,20 @@ it('splits a large region automatically', async () => {
   await world.settled(db.close());
 });
 
+it('does not split a busy defined collection from its indexes', async () => {
+  const world = await startCluster({ seed: 24, regionRows: 40, ...SLOW_TICKS });
+  const options = { keyEncoding: 'utf8', valueEncoding: 'json' } as const;
+  const db = await world.connect();
+  const users = await world.settled(db.define<string, { email: string }>('users', options));
+  await world.settled(users.index('email', { fields: ['email'], unique: true }));
+  // A put reads and writes about six rows, so the load is about 2.5 times the limit, and lasts 50 seconds.
+  for (let i = 0; i < 840; i++) {
+    await world.settled(Promise.all([users.put(`u${i % 100}`, { email: `${i}@x` }), world.nap(60)]));
+  }
+  expect(world.regions()).toBe(1);
+  await world.settled(db.close());
+});
+
 it('splits a busy region automatically where its traffic is, but not for a single hot row', async () => {
   const world = await startCluster({ seed: 23, regionRows: 100, ...SLOW_TICKS });
   const db = await world.connect();

@@ -5,6 +5,7 @@
 
 import { compareArrays } from '../../../base/bytes/bytes.js';
 import { containsKey, type UserRange } from '../../../base/key-range.js';
+import { isInternalName, splitCollectionKey } from '../../../base/rows/collection-key.js';
 import type { Traffic } from '../../rpc/messages/status.js';
 import { chooseSplitKey, type KeySample } from '../region/split-key.js';
 
@@ -88,8 +89,8 @@ export class KeySamples {
 
   /**
    * Counts a request, and may sample its key. A new sample replaces the oldest.
-   * @param needsLocality true for an `execute` call and for the rows of a collection, which are fast only within one
-   * region
+   * @param needsLocality true for an `execute` call and for the rows of a Redis collection, which are fast only within
+   * one region
    */
   record(key: Uint8Array | undefined, needsLocality = false): void {
     if (key === undefined || this.#calls++ % SAMPLE_INTERVAL !== 0) return;
@@ -106,7 +107,16 @@ export class KeySamples {
     const samples = this.#samples.filter(({ key }) => containsKey(region, key));
     if (samples.length < SAMPLES_MIN) return undefined;
     samples.sort((a, b) => compareArrays(a.key, b.key));
-    const keepsGroups = samples.some(({ needsLocality }) => needsLocality);
+    const keepsGroups = samples.some(({ key, needsLocality }) => needsLocality || isOfDefinedCollection(key));
     return chooseSplitKey(samples, region, overload, keepsGroups);
   }
+}
+
+/**
+ * True for a row, an index entry or the definition of a defined collection. Each write touches all three, and needs a
+ * two-phase commit once they lie in different regions. They form one key group, because their keys share a prefix that
+ * ends with a zero byte.
+ */
+function isOfDefinedCollection(key: Uint8Array): boolean {
+  return splitCollectionKey(key)?.names.some(isInternalName) === true;
 }

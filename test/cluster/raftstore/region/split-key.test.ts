@@ -105,6 +105,16 @@ describe('a split by load', () => {
     expect(textOf(samples.splitKey(WHOLE, 4))).toBe('bull:mail:001');
   });
 
+  it.each([
+    ['a defined collection only at four times the limit', ['\0i1', '\0r', '\0z'], 4],
+    ['plain nested collections at once', ['\0a', '\0b', '\0c'], 1.1],
+  ])('divides %s', (_name, parts, overload) => {
+    const keys = parts.map((part) => Buffer.from(`\xff\xffusers\xfe${part}\xffkey`, 'latin1'));
+    const samples = new KeySamples();
+    for (let i = 0; i < 16 * 256; i++) samples.record(keys[i % keys.length]);
+    expect([1.1, 3.9, 4].find((load) => samples.splitKey(WHOLE, load) !== undefined)).toBe(overload);
+  });
+
   it('divides the group of native requests at once', () => {
     expect(textOf(sampled(numbered('user:', 21), false).splitKey(WHOLE, 1.1))).toBe('user:001');
   });
