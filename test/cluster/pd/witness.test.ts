@@ -1,4 +1,4 @@
-/** A distant client confirms PD's leader through a witness. The members are real, and the tests change their answers. */
+/** A distant client confirms PD's leader through a witness. The tests change the responses of real members. */
 
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { Env } from '../../../src/base/env.js';

@@ -113,6 +113,7 @@ export class WitnessQuestion implements PendingRequest {
   readonly #pause: WitnessPause;
   readonly #onSend: () => void;
   readonly #askedMs: number;
+  #timer: Timer | undefined = undefined;
   #report: TermResult | undefined = undefined;
   #onReport: ((report: TermResult) => void) | undefined = undefined;
 
@@ -142,6 +143,7 @@ export class WitnessQuestion implements PendingRequest {
   #receive(report: TermResult): void {
     // The leader may have confirmed itself because this member is no voter. `check` is then never called.
     if (report.term === 0) this.#pause.recordFailure();
+    this.#timer?.cancel();
     this.#report = report;
     this.#onReport?.(report);
   }
@@ -153,7 +155,6 @@ export class WitnessQuestion implements PendingRequest {
    */
   check(claim: UnconfirmedResult, onConfirmed: () => void, onDoubt: () => void): void {
     let isDecided = false;
-    let timer: Timer | undefined;
     const doubt = (): void => {
       if (isDecided) return;
       isDecided = true;
@@ -161,7 +162,6 @@ export class WitnessQuestion implements PendingRequest {
       onDoubt();
     };
     this.#onReport = (report) => {
-      timer?.cancel();
       // The terms of a PD that was rebuilt from empty disks start over, but its peer ids are new.
       const isMatch = report.term === claim.term && report.peerId === claim.witnessPeerId;
       if (!isMatch) return doubt();
@@ -172,6 +172,6 @@ export class WitnessQuestion implements PendingRequest {
     if (this.#report !== undefined) return this.#onReport(this.#report);
     const waitMs = Math.max(WAIT_MS_MIN, this.#clock.monotonicMs() - this.#askedMs);
     // After a pause of the process, timers fire before pending input is read, and that input may hold the report.
-    timer = this.#clock.setTimer(waitMs, () => void this.#clock.nextTurn().then(doubt));
+    this.#timer = this.#clock.setTimer(waitMs, () => void this.#clock.nextTurn().then(doubt));
   }
 }
