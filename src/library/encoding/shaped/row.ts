@@ -1,6 +1,6 @@
 /**
- * The row that a shaped decoder (shapes.ts) is reading, and the strings in it. No decoder calls the application, so one
- * row is enough.
+ * The row that a shaped decoder (shapes.ts) or the decoder of `object` is reading, and the strings in it. No decoder
+ * calls the application, so one row is enough.
  */
 
 import { isUtf8 } from 'node:buffer';
@@ -49,7 +49,7 @@ const MASKS = Int32Array.from({ length: 9 + SHARED_TEXT_MAX }, (_, i) =>
 );
 
 /** The methods behind `Buffer.toString`. They accept any Uint8Array. */
-const { latin1Slice, utf8Slice } = Buffer.prototype as unknown as Record<
+export const { latin1Slice, utf8Slice } = Buffer.prototype as unknown as Record<
   'latin1Slice' | 'utf8Slice',
   (this: Uint8Array, start: number, end: number) => string
 >;

@@ -1,4 +1,8 @@
-/** A node in the tree of property names that a shaped decoder (shapes.ts) remembers. */
+/**
+ * A node in the tree of property names that a decoder remembers. Under `json` and `msgpack`, each node adds one name
+ * (shapes.ts). A row of `object` stores the names of an object together, so one node has them all
+ * (../object/shape-list.ts).
+ */
 
 import { VIEW } from './row.js';
 
@@ -8,21 +12,21 @@ const SUCCESSORS_MAX = 24;
 export type ObjectMaker = (values: unknown[]) => object;
 
 /**
- * Reads the rest of an object, from the stored name at offset `at` on, and leaves the cursor after it. `values` holds
- * the fields that precede that name. `count` is the number of all fields, or an upper limit if the encoding does not
- * store it.
+ * Reads the rest of an object, from the field at offset `at` on, and leaves the cursor after it. `values` holds the
+ * fields that precede that one. `count` is the number of all fields, or an upper limit if the encoding does not store
+ * it.
  */
 export type Trace = (at: number, values: unknown[] | undefined, depth: number, count: number) => object | undefined;
 
 /** The names with which an object begins. */
 export class Shape {
   readonly parent: Shape | undefined;
-  /** The last name. */
-  readonly name: string;
+  /** The names that follow those of the parent. */
+  readonly names: readonly string[];
   readonly fields: number;
   /**
-   * The stored bytes of that name, as words of four bytes. `head` is the first word, and `mask` removes its excess if
-   * `length` is below 4. `words` has the others. The last of them ends with the name, so it may overlap the one before.
+   * The stored bytes of those names, as words of four bytes. `head` is the first word, and `mask` removes its excess if
+   * `length` is below 4. `words` has the others. The last word ends with the bytes, so it may overlap the one before.
    */
   readonly length: number;
   readonly mask: number;
@@ -41,22 +45,26 @@ export class Shape {
   /** The number of objects that have ended with this shape outside of a trace. */
   uses = 0;
 
-  constructor(parent?: Shape, name = '', at = 0, length = 0) {
+  constructor(parent?: Shape, names: readonly string[] = [], at = 0, length = 0) {
     this.parent = parent;
-    this.name = name;
-    this.fields = parent === undefined ? 0 : parent.fields + 1;
+    this.names = names;
+    this.fields = (parent?.fields ?? 0) + names.length;
     this.length = length;
     this.mask = length >= 4 ? -1 : (1 << (8 * length)) - 1;
     this.head = VIEW.getInt32(at, true) & this.mask;
     for (let i = 4; i < length; i += 4) this.words.push(VIEW.getInt32(at + Math.min(i, length - 4), true));
   }
 
-  /** Returns the shapes from the empty one to this one, so that the index of each is its number of fields. */
+  /** Returns the shapes from the empty one to this one. If each adds one name, its index is its number of fields. */
   path(): Shape[] {
     return [...(this.parent?.path() ?? []), this];
   }
 
-  /** Returns the successor whose name is stored at this offset of the row. */
+  allNames(): string[] {
+    return this.path().flatMap(({ names }) => names);
+  }
+
+  /** Returns the successor whose names are stored at this offset of the row. */
   successorAt(at: number): Shape | undefined {
     const head = VIEW.getInt32(at, true);
     let before: Shape | undefined;

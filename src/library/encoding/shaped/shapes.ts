@@ -8,41 +8,17 @@
  * compiled yet, and the general decoder then gives the result. See docs/internals/decoding.md.
  */
 
-import { MIB } from '../../../base/limits.js';
-import { compile, CURSOR, loadRow, ROW_BYTES_MAX } from './row.js';
-import { type ObjectMaker, Shape } from './shape.js';
-import { compileTrace, literalOf, type Syntax } from './trace.js';
+import { ShapeCompiler, TRACE_USES } from './compiler.js';
+import { CURSOR, loadRow, ROW_BYTES_MAX } from './row.js';
+import { Shape, type Trace } from './shape.js';
+import { compileTrace, type Syntax } from './trace.js';
 
 export const DEPTH_MAX = 32;
 export const FIELDS_MAX = 64;
 /** The limit on a stored name, including its punctuation or its type. */
 const NAME_BYTES_MAX = 80;
-/** The literal of a shape is compiled at this use, and its trace after this many further uses. */
-const USES_MIN = 8;
-export const TRACE_USES = 2000;
-
-/** All shapes are dropped when their estimated memory reaches this size. */
-export const SIZE_MAX = 4 * MIB;
-/**
- * The estimates for a name with its inner shape, for each of its bytes, for a compiled literal, and for each field of
- * that.
- */
-const NAME_SIZE = 320;
-const NAME_BYTE_SIZE = 4;
-const LITERAL_SIZE = 2048;
-const FIELD_SIZE = 128;
-/** The same for a trace, including its machine code. */
-const TRACE_SIZE = 4096;
-const TRACE_FIELD_SIZE = 1024;
-
-/**
- * The decoder learns one name, compiles one literal and compiles one trace in this many rows. Each has a token bucket
- * of BURST_ROWS.
- */
-const ROWS_PER_NAME = 16;
-const ROWS_PER_COMPILE = 512;
-const ROWS_PER_TRACE = 4096;
-const BURST_ROWS = 32_768;
+/** The literal of a shape is compiled at this use. */
+const LITERAL_USES = 8;
 
 /** A program that reads fewer rows would lose more to the JIT compiler than it gains. */
 export const FIRST_PAUSE_ROWS = 2000;
@@ -65,15 +41,10 @@ const SLOW_NAME_GAIN = 4;
 
 /** The shapes of one encoding. All databases and clients of a thread share them. */
 export class Shapes {
-  /** The estimated memory of the shapes, including those that have been replaced. */
-  size = 0;
   readonly #syntax: Syntax;
   readonly #isGeneralFast: boolean;
+  readonly #compiler = new ShapeCompiler(LITERAL_USES, () => (this.#top = new Shape()));
   #top = new Shape();
-  /** The token buckets for learning and compiling. Each decoded row adds one token. */
-  #learnRows = BURST_ROWS;
-  #compileRows = BURST_ROWS;
-  #traceRows = BURST_ROWS;
   /** The time that recent rows have saved or lost, in units of what one recognized name saves. */
   #balance = BALANCE_MAX;
   #pauseRows = FIRST_PAUSE_ROWS;
@@ -89,12 +60,15 @@ export class Shapes {
     this.#syntax = syntax;
   }
 
+  /** The estimated memory of the shapes. */
+  get size(): number {
+    return this.#compiler.size;
+  }
+
   /** Decodes source[start, start + length), or returns undefined. The result does not refer to `source`. */
   decode(source: Uint8Array, start: number, length: number): unknown {
     if (length > ROW_BYTES_MAX || this.#isForbidden) return undefined;
-    if (this.#learnRows < BURST_ROWS) this.#learnRows++;
-    if (this.#compileRows < BURST_ROWS) this.#compileRows++;
-    if (this.#traceRows < BURST_ROWS) this.#traceRows++;
+    this.#compiler.countRow();
     if (this.#pauseRows > 0) {
       this.#pauseRows--;
       return undefined;
@@ -134,12 +108,12 @@ export class Shapes {
   /** Ends a pause, and allows a burst of learning. */
   resume(): void {
     this.#pauseRows = 0;
-    this.#learnRows = this.#compileRows = this.#traceRows = BURST_ROWS;
+    this.#compiler.refill();
   }
 
   /** True if `learn` may accept a name now. */
   get mayLearn(): boolean {
-    return this.#learnRows >= ROWS_PER_NAME;
+    return this.#compiler.mayLearn;
   }
 
   /**
@@ -151,13 +125,11 @@ export class Shapes {
     // A literal takes "__proto__" for the prototype, even where Object.prototype lacks that property. msgpackr assigns
     // properties, which inherited ones can intercept.
     if (name === '__proto__' || name in Object.prototype) return undefined;
-    this.#learnRows -= ROWS_PER_NAME;
-    const successor = new Shape(shape, name, at, end - at);
+    const successor = new Shape(shape, [name], at, end - at);
     const isBranch = shape.first !== undefined;
-    shape.add(successor);
+    this.#compiler.learn(shape, successor);
     const empty = successor.path()[0] as Shape;
     empty.expected = Math.max(empty.expected, successor.fields);
-    this.#grow(NAME_SIZE + NAME_BYTE_SIZE * (end - at));
     // A name where another has stood may be data, such as an id. The rest of the row is worth learning only if that
     // name returns.
     return isBranch ? undefined : successor;
@@ -169,18 +141,9 @@ export class Shapes {
    */
   objectOf(shape: Shape, values: unknown[], from: Shape): object | undefined {
     shape.uses++;
-    if (shape.make === undefined) return this.#compileLiteral(shape)?.(values);
+    if (shape.make === undefined) return this.#compiler.compileLiteral(shape)?.(values);
     if (shape.uses >= TRACE_USES) this.#compileTrace(shape, values, from);
     return shape.make(values);
-  }
-
-  #compileLiteral(shape: Shape): ObjectMaker | undefined {
-    if (shape.uses < USES_MIN || this.#compileRows < ROWS_PER_COMPILE) return undefined;
-    this.#compileRows -= ROWS_PER_COMPILE;
-    shape.uses = 0;
-    shape.make = compile('v', `return ${literalOf(shape, shape.fields)}`) as ObjectMaker;
-    this.#grow(LITERAL_SIZE + FIELD_SIZE * shape.fields);
-    return shape.make;
   }
 
   #compileTrace(last: Shape, values: unknown[], from: Shape): void {
@@ -188,21 +151,8 @@ export class Shapes {
     // If another trace has given up at `from`, the new one can take over only after the next name has been looked up.
     const isFirst = from.fields === 0 && from.trace === undefined;
     const start = isFirst ? 0 : from.fields + 1;
-    if (start >= last.fields || this.#traceRows < ROWS_PER_TRACE) return;
-    this.#traceRows -= ROWS_PER_TRACE;
-    (last.path()[start] as Shape).trace = compileTrace(this.#syntax, last, start, values);
-    this.#grow(TRACE_SIZE + TRACE_FIELD_SIZE * last.fields);
-  }
-
-  /**
-   * Adds to the estimated memory, and drops all shapes at the limit. The decoder then learns again those that are still
-   * in use.
-   */
-  #grow(size: number): void {
-    this.size += size;
-    if (this.size < SIZE_MAX) return;
-    this.#top = new Shape();
-    this.size = 0;
-    this.resume();
+    if (start >= last.fields) return;
+    const generate = (): Trace => compileTrace(this.#syntax, last, start, values);
+    this.#compiler.compileTrace(last.path()[start] as Shape, last.fields, generate);
   }
 }

@@ -20,6 +20,7 @@
  * constants of the closure.
  */
 
+import { literalOf } from './compiler.js';
 import { compile, CURSOR, VIEW } from './row.js';
 import type { Shape, Trace } from './shape.js';
 
@@ -54,12 +55,6 @@ export interface Syntax {
 /** The first `start` values are in the array `v`, and the others are in variables. */
 const valueOf = (field: number, start: number): string => (field < start ? `v[${field}]` : `v${field}`);
 
-/** Returns the code of an object literal. See `valueOf` for `start`. */
-export function literalOf(shape: Shape, start: number): string {
-  const names = shape.path().slice(1);
-  return `{${names.map(({ name }, i) => `${JSON.stringify(name)}:${valueOf(i, start)}`).join()}}`;
-}
-
 /**
  * Compiles the trace that leads from the first `start` fields of `last` to its end. `sample` has the types that its
  * values will have.
@@ -80,7 +75,7 @@ export function compileTrace(syntax: Syntax, last: Shape, start: number, sample:
       CURSOR.names += ${steps.length};
       miss: {
         ${steps.join('')}
-        if (passEnd(at, fields, count)) return ${literalOf(last, start)};
+        if (passEnd(at, fields, count)) return ${literalOf(last.allNames(), (field) => valueOf(field, start))};
       }
       CURSOR.names -= ${last.fields} - fields;
       return readFields(at, path[fields], [${values.join()}${spare}], depth, count);

@@ -7,9 +7,9 @@
 import { deepStrictEqual } from 'node:assert';
 import { Prng } from '../../../../src/base/prng.js';
 import { encodeMsgpack, unpackMsgpack } from '../../../../src/library/encoding/msgpack.js';
+import { TRACE_USES } from '../../../../src/library/encoding/shaped/compiler.js';
 import { JSON_SHAPES, shapedJson } from '../../../../src/library/encoding/shaped/shaped-json.js';
 import { MSGPACK_SHAPES, shapedMsgpack } from '../../../../src/library/encoding/shaped/shaped-msgpack.js';
-import { TRACE_USES } from '../../../../src/library/encoding/shaped/shapes.js';
 import { decodeUtf8 } from '../../../../src/library/encoding/utf8.js';
 import { pick } from '../../../../src/tools/sim/pick.js';
 

@@ -4,12 +4,8 @@ import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { coderOf } from '../../../../src/library/encoding/encoding.js';
-import {
-  FIRST_PAUSE_ROWS,
-  PAUSE_ROWS_MAX,
-  SIZE_MAX,
-  TRACE_USES,
-} from '../../../../src/library/encoding/shaped/shapes.js';
+import { SIZE_MAX, TRACE_USES } from '../../../../src/library/encoding/shaped/compiler.js';
+import { FIRST_PAUSE_ROWS, PAUSE_ROWS_MAX } from '../../../../src/library/encoding/shaped/shapes.js';
 import type { Format } from './differential.js';
 
 const ORDER = { id: 7, price: 1.5, items: [{ sku: 'a' }, { sku: 'é' }], paid: true, note: null };
