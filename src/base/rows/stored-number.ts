@@ -3,7 +3,8 @@
  * the encodings of the application, so this file produces the same bytes as those encodings do.
  *
  *   text     a JSON number, which is also how Redis stores a counter. As in JSON, whitespace may surround it.
- *   msgpack  the shortest MessagePack integer of up to 32 bits, and otherwise a float 64
+ *   msgpack  the shortest MessagePack integer of up to 32 bits, and otherwise a float 64. The encoding `object`
+ *            has this format too.
  */
 
 import { asBuffer } from '../bytes/bytes.js';

@@ -1,6 +1,7 @@
 /**
- * Refuses a JSON or MessagePack value that cannot fit into the heap, because V8 ends a process whose heap is full. One
- * byte of input can become an object of 56 bytes, so the length of a value says little.
+ * Refuses a value that cannot fit into the heap, because V8 ends a process whose heap is full. One byte of input can
+ * become an object of 56 bytes, so the length of a value says little. This file has the scans of JSON and MessagePack,
+ * and object/decoded-size.ts has that of `object`.
  *
  * A scan adds up the sizes of the objects that the decoder must create, as 64-bit V8 lays them out. The sum is a lower
  * bound, and it is compared with the limit of the whole heap, so a value that the process can decode is never refused.
@@ -18,20 +19,20 @@ const SHORT_BYTES = 64 * KIB;
 const ELEMENTS_MAX = 2 ** 27;
 
 /** An element of an array, or a property of an object. */
-const SLOT = 8;
-const OBJECT = 24;
+export const SLOT = 8;
+export const OBJECT = 24;
 /** An object that starts empty has room for this many properties. */
-const SPARE_PROPERTIES = 4;
+export const SPARE_PROPERTIES = 4;
 const ARRAY = 32;
 /** The header of a string, or of the elements of an array. */
-const HEADER = 16;
+export const HEADER = 16;
 /** A new property name takes an entry of a hash table, or a hidden class. */
 const NAME = 32;
-const DATE = 96;
+export const DATE = 96;
 /** A Map, a Set or an Error, beside the array from which it is built. */
 const COLLECTION = 96;
 /** A typed array and its ArrayBuffer. Their bytes are outside the heap. */
-const TYPED_ARRAY = 160;
+export const TYPED_ARRAY = 160;
 /** JSON.parse shares equal strings up to this length. */
 const SHARED_CHARS_MAX = 10;
 /** UTF-8 bytes from this one on begin a character that makes its whole string take two bytes per character. */
@@ -46,7 +47,7 @@ export function endangeredHeapBytes(length: number): number | undefined {
 }
 
 /** The heap that the parts of one value take. */
-class Tally {
+export class Tally {
   readonly #input: Uint8Array;
   readonly #heapBytes: number;
   /** One bit for each hash of a shared string. A collision only lowers the sum. */
@@ -173,14 +174,18 @@ const [TYPED_ARRAY_TYPE, DATE_TYPE] = [0x74, 0xff];
  * Invalid input is left for the decoder to refuse. @throws RangeError if the decoded value needs more than `heapBytes`
  */
 export function checkMsgpackSize(bytes: Uint8Array, heapBytes: number): void {
-  const tally = new Tally(bytes, heapBytes);
+  addMsgpack(new Tally(bytes, heapBytes), bytes, 0, bytes.length);
+}
+
+/** Counts the MessagePack in bytes[start, end). `bytes` must be the input of the tally. */
+export function addMsgpack(tally: Tally, bytes: Uint8Array, start: number, end: number): void {
   /**
    * The items that the innermost open container still lacks: positive in an array, and negative in a map, where keys
    * count too.
    */
   let left = 0;
   const outerLeft: number[] = [];
-  for (let at = 0; at < bytes.length;) {
+  for (let at = start; at < end;) {
     const type = bytes[at++] as number;
     if (type === FIXEXT_1 && PREFIX_TYPES.includes(bytes[at] ?? 0)) {
       if (COLLECTION_TYPES.includes(bytes[at] ?? 0)) tally.add(COLLECTION);
@@ -198,7 +203,7 @@ export function checkMsgpackSize(bytes: Uint8Array, heapBytes: number): void {
     const lengthBytes = type >= 0xde ? layout?.[1] : layout?.[0];
     let length = type < 0xa0 ? type & 0x0f : type < 0xc0 ? type & 0x1f : 0;
     for (let i = 0; i < (lengthBytes ?? 0); i++) length = 256 * length + (bytes[at++] ?? 0);
-    if (length > bytes.length - at) return;
+    if (length > end - at) return;
     if (isContainer) {
       if (isMap) tally.add(OBJECT + SLOT * Math.max(SPARE_PROPERTIES, length));
       else tally.addArray(length);

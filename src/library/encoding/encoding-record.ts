@@ -104,15 +104,15 @@ export function mustMatchRecord(record: EncodingRecord, wanted: EncodingRecord, 
 }
 
 /**
- * A counter on byte values is decimal text, and the MessagePack numbers 48 to 57 look like digits.
+ * A counter on byte values is decimal text, and the numbers 48 to 57 of `msgpack` and `object` look like digits.
  * @throws NokvError NOKV_ENCODING if such a counter would corrupt the rows
  */
 export function mustHoldTextNumbers({ keyEncoding, valueEncoding }: EncodingRecord, prefix: Uint8Array): void {
-  if (valueEncoding !== 'msgpack') return;
-  const reason = "its rows have valueEncoding 'msgpack'";
+  if (valueEncoding !== 'msgpack' && valueEncoding !== 'object') return;
+  const reason = `its rows have valueEncoding '${valueEncoding}'`;
   throw new NokvError('NOKV_ENCODING', `Cannot use add, min or max on bytes in ${keySpaceName(prefix)}: ${reason}`, {
     details: { collection: collectionNameOf(prefix) ?? null, keyEncoding: keyEncoding ?? null, valueEncoding },
-    hint: "Pass valueEncoding 'msgpack'. If the record is wrong, call recordEncodings() on a handle with the right encodings",
+    hint: `Pass valueEncoding '${valueEncoding}'. If the record is wrong, call recordEncodings() on a handle with the right encodings`,
   });
 }
 

@@ -6,6 +6,7 @@
  *   utf8     string
  *   json     JSON values
  *   msgpack  JSON values, Date, bigint, undefined, Map, Set and typed arrays (msgpack.ts)
+ *   object   for values: the same as msgpack, in a form that decodes faster (object/format.ts)
  *   ordered  for keys: the bytes sort in the same order as the values (ordered.ts)
  */
 
@@ -19,13 +20,14 @@ import { isUtf8Text } from '../../base/text/utf8.js';
 import { checkJsonSize, endangeredHeapBytes } from './decoded-size.js';
 import { checkJsonContent, stringifyJson } from './lost-content.js';
 import { MSGPACK_CODER } from './msgpack.js';
+import { OBJECT_CODER } from './object/coder.js';
 import { decodeOrdered, encodeOrdered, type OrderedKey } from './ordered.js';
 import { shapedJson } from './shaped/shaped-json.js';
 import { shortAscii } from './shaped/short-text.js';
 import { decodeUtf8 } from './utf8.js';
 
 /** The name of a built-in encoding. See docs/guides/encodings.md. */
-export type EncodingName = 'bytes' | 'utf8' | 'json' | 'msgpack' | 'ordered';
+export type EncodingName = 'bytes' | 'utf8' | 'json' | 'msgpack' | 'object' | 'ordered';
 
 /** A custom encoding. An error thrown by either method becomes the cause of an error that names the key. */
 export interface Codec<T> {
@@ -56,6 +58,7 @@ export type Decoded<E> = E extends 'bytes' | 'stored'
 export type EncodingOf<T> =
   | 'json'
   | 'msgpack'
+  | 'object'
   | 'ordered'
   | (string extends T ? 'utf8' : never)
   | ([T] extends [string] ? 'utf8' : never)
@@ -71,8 +74,8 @@ export type Given<T> =
 /** The internal form of an encoding. */
 export interface Coder extends Codec<unknown> {
   /**
-   * `hasSchema` is true if a schema promises the type of the value to its readers. `msgpack` then refuses an object
-   * that a read would return as a primitive.
+   * `hasSchema` is true if a schema promises the type of the value to its readers. `msgpack` and `object` then refuse
+   * an object that a read would return as a primitive.
    */
   encode(value: unknown, hasSchema?: boolean): Uint8Array | string;
   /** The name of the encoding in error messages. */
@@ -145,10 +148,13 @@ const CODERS: Readonly<Record<EncodingName, Coder>> = {
     decode: decodeJson,
     decodePart: decodeJson,
   },
-  // The build loads msgpack.ts when one of its names is first evaluated. This getter makes that happen when the
-  // encoding is chosen, because a read or write would report a failed load as a bad value.
+  // The build loads the code of these two when one of its names is first evaluated. The getters make that happen when
+  // the encoding is chosen, because a read or write would report a failed load as a bad value.
   get msgpack() {
     return MSGPACK_CODER;
+  },
+  get object() {
+    return OBJECT_CODER;
   },
   ordered: {
     label: 'ordered',
@@ -165,6 +171,9 @@ const NAMES = Object.keys(CODERS).join(', ');
 export function coderOf(encoding: Encoding, option: 'keyEncoding' | 'valueEncoding'): Coder {
   if (typeof encoding === 'string') {
     if (encoding === 'stored' && option === 'keyEncoding') return BYTES;
+    if (encoding === 'object' && option === 'keyEncoding') {
+      throw typeError('Cannot use keyEncoding: "object" is only for values; use "ordered" for keys with several parts');
+    }
     if (Object.hasOwn(CODERS, encoding)) return CODERS[encoding as EncodingName];
     const closest = closestName(encoding, Object.keys(CODERS));
     const suggestion = closest === undefined ? `; there are ${NAMES}` : `; did you mean "${closest}"?`;

@@ -261,7 +261,8 @@ function packable(value: unknown, setting: Setting): unknown {
   return value;
 }
 
-function wholeText(text: string): string {
+/** Returns the text. @throws LostContentError if it has no UTF-8 */
+export function wholeText(text: string): string {
   if (!isUtf8Text(text)) throw new LostContentError('half of a surrogate pair', 'Call toWellFormed on the text');
   return text;
 }
@@ -285,7 +286,7 @@ function packableObject(value: object, setting: Setting): unknown {
 
 /**
  * Recreates a built-in object of another realm or of a subclass, because msgpackr matches by class. Undefined for other
- * objects.
+ * objects. A type that is added here also belongs into `isBuiltIn`.
  */
 function packableBuiltIn(value: object): object | undefined {
   // A Buffer is encoded as the standard bin type, which other languages can read, unlike the Uint8Array extension.
@@ -309,23 +310,56 @@ function packableBuiltIn(value: object): object | undefined {
   return isError(value) ? new PackedError(value) : undefined;
 }
 
-/** `mayHideContent` is true for an instance that must have its content in its fields, unless it has `toJSON`. */
+/** True for the objects that the encoding judges by their type, and never stores as their fields or by `toJSON`. */
+export const isBuiltIn = (value: object): boolean =>
+  isDate(value) ||
+  ArrayBuffer.isView(value) ||
+  isMap(value) ||
+  isSet(value) ||
+  isError(value) ||
+  isRegExp(value) ||
+  isAnyArrayBuffer(value) ||
+  isWeakMap(value) ||
+  isWeakSet(value);
+
 function packableRecord(value: object, setting: Setting, mayHideContent: boolean): unknown {
+  const content = contentOfRecord(value, setting === 'schema', mayHideContent);
+  if (content === OWN_FIELDS) return packableFields(value as Record<string, unknown>, setting);
+  return packable(content, setting);
+}
+
+/** The result of `contentOfRecord` for an object that is stored as its own enumerable fields. */
+export const OWN_FIELDS = Symbol('own fields');
+
+/**
+ * Returns OWN_FIELDS, or the result of `toJSON`. `mayHideContent` is true for an instance that must have its content in
+ * its fields, unless it has `toJSON`. @throws LostContentError
+ */
+export function contentOfRecord(value: object, hasSchema: boolean, mayHideContent: boolean): unknown {
   const { toJSON } = value as { toJSON?: unknown };
   if (typeof toJSON !== 'function') {
     const loss = mayHideContent ? lossOfInstance(value) : undefined;
     if (loss !== undefined) throw loss;
-    return packableFields(value as Record<string, unknown>, setting);
+    return OWN_FIELDS;
   }
   const converted: unknown = toJSON.call(value);
-  if (setting === 'schema' && (typeof converted !== 'object' || converted === null)) {
+  if (hasSchema && (typeof converted !== 'object' || converted === null)) {
     const form = typeof converted === 'string' ? 'text' : 'a primitive';
     throw new LostContentError(
       `this ${classOf(value)}, which a read would return as ${form}`,
       `Let the schema take and store ${form}, and create the object after a read`,
     );
   }
-  return packable(converted, setting);
+  return converted;
+}
+
+/** @throws LostContentError if a property with this name would not be read back */
+export function checkName(name: string): void {
+  // Decoders rename this property to prevent prototype pollution, so it would not round-trip.
+  if (name === '__proto__') throw new LostContentError('a property __proto__', RENAME);
+  if (packableText(name) !== name) {
+    throw new LostContentError('a long property name that begins with a byte order mark', RENAME);
+  }
 }
 
 function packableItems(items: readonly unknown[], setting: Setting): readonly unknown[] {
@@ -344,11 +378,7 @@ function packableFields(fields: Readonly<Record<string, unknown>>, setting: Sett
   // In this form of loop, V8 reads each property by its position, and does not look up its name.
   for (const name in fields) {
     if (!Object.prototype.hasOwnProperty.call(fields, name)) continue;
-    // Decoders rename this property to prevent prototype pollution, so it would not round-trip.
-    if (name === '__proto__') throw new LostContentError('a property __proto__', RENAME);
-    if (packableText(name) !== name) {
-      throw new LostContentError('a long property name that begins with a byte order mark', RENAME);
-    }
+    checkName(name);
     const field = packablePart(fields[name], name, setting);
     if (field === fields[name] || Number.isNaN(field)) continue;
     changed ??= { ...fields };

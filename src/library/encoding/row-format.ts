@@ -81,7 +81,9 @@ export class RowFormat {
   get numbers(): NumberFormat {
     const { numbers, label } = this.#value;
     if (numbers !== undefined) return numbers;
-    throw typeError(`Cannot use add, min or max with ${label}: the valueEncoding must be json, msgpack, utf8 or bytes`);
+    throw typeError(
+      `Cannot use add, min or max with ${label}: the valueEncoding must be json, msgpack, object, utf8 or bytes`,
+    );
   }
 
   /** True if values are stored unchanged. */
