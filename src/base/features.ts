@@ -37,6 +37,8 @@ export const VERSIONS = {
     features: {
       /** A member sees a write before its sync. This adds KIND_VISIBLE and `untilSynced`. */
       unsyncedReads: 4,
+      /** Members and owners know the encoding `object`. This adds the call `oldestVersion`. */
+      objectRows: 4,
     },
   },
 } as const;

@@ -6,7 +6,10 @@ import type { TextFormat } from '../format/key-format.js';
 import type { JsonEncodings } from '../io/export-checksum.js';
 import { inGroup, toggle } from './flag-builders.js';
 
-export const ENCODINGS = ['bytes', 'utf8', 'json', 'msgpack', 'ordered'] as const;
+export const ENCODINGS = {
+  'key-encoding': ['bytes', 'utf8', 'json', 'msgpack', 'ordered'],
+  'value-encoding': ['bytes', 'utf8', 'json', 'msgpack', 'object', 'ordered'],
+} as const;
 const GROUP = 'APPLICATION DATA';
 
 export const encodingFlags = inGroup(GROUP, {
@@ -21,13 +24,13 @@ export const encodingFlags = inGroup(GROUP, {
     description:
       'key encoding of the application; json, msgpack and ordered keys are written as JSON (default: as recorded or defined, or bytes)',
     env: 'NOKV_KEY_ENCODING',
-    options: ENCODINGS,
+    options: ENCODINGS['key-encoding'],
   })(),
   'value-encoding': option({
     description:
-      'value encoding of the application; json, msgpack and ordered values are written as JSON (default: as recorded or defined, or bytes)',
+      'value encoding of the application; json, msgpack, object and ordered values are written as JSON (default: as recorded or defined, or bytes)',
     env: 'NOKV_VALUE_ENCODING',
-    options: ENCODINGS,
+    options: ENCODINGS['value-encoding'],
   })(),
 });
 

@@ -95,11 +95,15 @@ export async function checkExport(
   });
 }
 
+/** These encodings hold the same values, so rows can move between an older and a newer defined collection. */
+const INTERCHANGEABLE: readonly unknown[] = ['msgpack', 'object'];
+
 /** The same line stands for other bytes under each encoding, so an import must use the encodings of the export. */
 function checkEncodings(name: string, exported: JsonEncodings, given: JsonEncodings): void {
   for (const part of ['key', 'value'] as const) {
     const encoding = exported[`${part}_encoding`];
-    if (encoding === given[`${part}_encoding`]) continue;
+    const wanted = given[`${part}_encoding`];
+    if (encoding === wanted || (INTERCHANGEABLE.includes(encoding) && INTERCHANGEABLE.includes(wanted))) continue;
     const how =
       typeof encoding === 'string' ? `with --${part}-encoding ${encoding}` : `with its ${part}s as text or bytes`;
     throw new NokvError('NOKV_INVALID', `Cannot import ${name}: it was exported ${how}`, {

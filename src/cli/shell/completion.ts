@@ -46,7 +46,8 @@ export async function completeLine(
   if (typeof command.words !== 'string') return beginning(command.words);
   const last = before.at(-1)?.text ?? '';
   if (/^--(where|contains)$/.test(last)) return [[], part];
-  if (/^--(key|value)-encoding$/.test(last)) return beginning(ENCODINGS);
+  if (last === '--key-encoding') return beginning(ENCODINGS['key-encoding']);
+  if (last === '--value-encoding') return beginning(ENCODINGS['value-encoding']);
   if (names !== undefined && (command.words === 'collection' || last === '--index')) {
     const parent = before.slice(1).map(({ text }) => text);
     const lookup =

@@ -355,7 +355,7 @@ export class Shell {
     const earlier = this.#plainSelections.get(JSON.stringify(collection ?? []));
     const encodingOf = (name: 'key-encoding' | 'value-encoding'): EncodingFlags[typeof name] => {
       const word = options.get(name);
-      if (word !== undefined) return oneOf(`--${name}`, [word], ENCODINGS);
+      if (word !== undefined) return oneOf(`--${name}`, [word], ENCODINGS[name]);
       return earlier?.[name];
     };
     const store = await this.#store.use({

@@ -67,6 +67,8 @@ export interface RemoteWriter extends PlainWriter {
    * are none.
    */
   untilWritten(): Promise<void> | undefined;
+  /** Resolves to true if the owner and all members that may write have the feature `objectRows` (base/features.ts). */
+  allKnowObjectRows(): Promise<boolean>;
   holds(reservation: Reservation): boolean;
   release(reservation: Reservation): void;
 }

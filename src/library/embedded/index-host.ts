@@ -79,6 +79,10 @@ export function indexHostOf(db: ViewedDb, prefix: Uint8Array, viewOf: (format: R
     },
     database: db.parts.core,
     prefix,
+    allowsObjectRows: () => {
+      const writer = db.parts.writer('write');
+      return !writer.isRemote || writer.allKnowObjectRows();
+    },
     viewOf: (format) => viewOf(format) as unknown as PlainView,
     viewIn: (transaction, place) => (transaction as HostTransaction).in(place),
   };

@@ -1,7 +1,8 @@
 /**
- * Finds content that `json` or `msgpack` would not store. Both store an unknown object as its own enumerable fields, so
- * an object that keeps its content elsewhere, such as a File, would become `{}`. The encoder of `msgpack` visits every
- * part of a value anyway, and calls `lossOfInstance`. `JSON.stringify` has no cheap hook, so JSON has its own pass.
+ * Finds content that `json`, `msgpack` or `object` would not store. They store an unknown object as its own enumerable
+ * fields, so an object that keeps its content elsewhere, such as a File, would become `{}`. The encoders of `msgpack`
+ * and `object` visit every part of a value anyway, and call `lossOfInstance`. `JSON.stringify` has no cheap hook, so
+ * JSON has its own pass.
  *
  * A change of form is no loss. So these pass: a date or any other object with `toJSON`, a typed array, an instance with
  * public fields, and the `undefined` that JSON omits.

@@ -18,6 +18,7 @@ import {
   encodeDefinition,
   type Encodings,
   KEY_ENCODINGS,
+  NO_ENCODINGS,
   VALUE_ENCODINGS,
 } from './format/definition.js';
 import { internalPrefixOf } from './format/layout.js';
@@ -28,18 +29,19 @@ import { checkSchema } from './schema/validate.js';
 import type { AnyDefineOptions } from './types.js';
 import { fixedExpiry } from './write/writes.js';
 
-/** These encodings keep numeric keys in their order, and dates as dates. */
-const DEFAULT_ENCODINGS: Encodings = { keyEncoding: 'ordered', valueEncoding: 'msgpack' };
+/** This encoding keeps numeric keys in their order. */
+const DEFAULT_KEY_ENCODING = 'ordered';
 
 /** It writes nothing if the collection is already defined, so read-only databases and roles can call it. */
 export async function define(host: IndexHost, name: string, options: AnyDefineOptions = {}): Promise<DefinedRows> {
   checkOptions(options);
   const { keyEncoding, valueEncoding, adopt: mayAdopt = false, schema } = options;
   const request = { keyEncoding, valueEncoding, mayAdopt };
-  const proposed = new CollectionKeys(host, name, encodingsOf(request, DEFAULT_ENCODINGS));
-  const found = await proposed.read((transaction) => inspect(proposed, transaction, request));
+  const unknown = new CollectionKeys(host, name, encodingsOf(request, NO_ENCODINGS));
+  const found = await unknown.read((transaction) => inspect(unknown, transaction, request));
   let { definition } = found;
   if (!found.isStored) {
+    const proposed = new CollectionKeys(host, name, await newEncodingsOf(unknown, request));
     if (definition.isAdopting) await mustBeAdoptable(proposed, options);
     definition = await proposed.transaction(async (transaction) => {
       const now = await inspect(proposed, transaction, request);
@@ -70,6 +72,23 @@ const encodingsOf = (request: Request, fallback: Encodings): Encodings => ({
   valueEncoding: request.valueEncoding ?? fallback.valueEncoding,
 });
 
+/**
+ * Chooses the encodings of a new collection. Release 0.10.0 cannot read `object`, so the values default to `msgpack`
+ * while it may take part. @throws (rejects) NokvError NOKV_FORMAT if the caller demands `object` then
+ */
+async function newEncodingsOf({ host, name }: CollectionKeys, request: Request): Promise<Encodings> {
+  const { keyEncoding = DEFAULT_KEY_ENCODING, valueEncoding = 'object' } = request;
+  if (valueEncoding !== 'object' || (await host.allowsObjectRows())) return { keyEncoding, valueEncoding };
+  if (request.valueEncoding === undefined) return { keyEncoding, valueEncoding: 'msgpack' };
+  const [reason, step] = host.isEmbedded
+    ? ['another process of the database may run release 0.10.0', 'Upgrade all processes']
+    : ['the cluster version is too low', 'Run `nokv cluster upgrade`'];
+  throw new NokvError('NOKV_FORMAT', `Cannot define collection "${name}" with valueEncoding "object": ${reason}`, {
+    details: { collection: name },
+    hint: `${step}, or use the valueEncoding "msgpack"`,
+  });
+}
+
 function checkOptions(options: AnyDefineOptions): void {
   if ('~standard' in Object(options)) {
     throw typeError('Cannot define: pass the schema as an option, as in { schema: User }');
@@ -83,7 +102,7 @@ function checkOptions(options: AnyDefineOptions): void {
     );
   }
   if (valueEncoding !== undefined && !VALUE_ENCODINGS.includes(valueEncoding)) {
-    throw typeError(`Cannot define: valueEncoding must be json or msgpack, not ${shownValue(valueEncoding)}`);
+    throw typeError(`Cannot define: valueEncoding must be object, json or msgpack, not ${shownValue(valueEncoding)}`);
   }
   if (typeof mayAdopt !== 'boolean') throw typeError('Cannot define: adopt must be true or false');
 }

@@ -243,6 +243,8 @@ export interface IndexHost {
   readonly database: object;
   /** The key prefix of the collection that contains the defined collections. It is empty for the database itself. */
   readonly prefix: Uint8Array;
+  /** True if every node of the cluster, or every member of a shared database, knows the encoding `object`. */
+  allowsObjectRows(): Awaitable<boolean>;
   /** Returns a plain collection with this prefix and these encodings. */
   viewOf(format: RowFormat): PlainView;
   /**

@@ -6,8 +6,7 @@ import type { EncodingName } from '../encoding/encoding.js';
 import type { StandardSchema } from './standard-schema.js';
 
 /**
- * A value that an indexed field may hold. Only the encoding `msgpack` stores a bigint or bytes, and `json` stores a
- * date as text.
+ * A value that an indexed field may hold. The encoding `json` stores no bigint or bytes, and stores a date as text.
  */
 export type IndexValue = null | boolean | number | string | bigint | Date | Uint8Array;
 
@@ -42,8 +41,11 @@ export interface DefineOptions<KE = EncodingName, S = undefined> extends StepOpt
    * collection.
    */
   readonly keyEncoding: KE;
-  /** The encoding of the values. Default: the stored encoding, or `msgpack` for a new collection. */
-  readonly valueEncoding: 'json' | 'msgpack';
+  /**
+   * The encoding of the values. Default: the stored encoding, or `object` for a new collection. That default is
+   * `msgpack` below cluster version 5, and while a process of release 0.10.0 shares the database.
+   */
+  readonly valueEncoding: 'object' | 'msgpack' | 'json';
   /**
    * A synchronous Standard Schema, for example of zod, Valibot or ArkType. Every write of the returned handle stores
    * the schema's output, or fails. Reads do not validate. The schema is not stored, so commands and other handles do

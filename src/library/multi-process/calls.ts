@@ -144,6 +144,7 @@ export const CALLS = {
   unwatch: call(int, NONE, false),
   ingest: call(INGEST, optional(INGESTED), true),
   stats: call(NONE, json<Stats>(), false),
+  oldestVersion: call(NONE, int, false),
   claimLog: call(int, int, false),
   keepLog: call(int, NONE, false),
   startLog: call(LOG_START, LOG_REPLY, false),

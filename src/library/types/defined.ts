@@ -252,7 +252,7 @@ export interface DefinedMethods<K, V, T extends ReadTiming, R, I = V> extends De
   /** The stored encoding of the keys. */
   readonly keyEncoding: EncodingName;
   /** The stored encoding of the values. */
-  readonly valueEncoding: 'json' | 'msgpack';
+  readonly valueEncoding: 'object' | 'msgpack' | 'json';
 
   /**
    * Sets the value of a key, and updates all stored indexes atomically. Writes that are not awaited take effect in

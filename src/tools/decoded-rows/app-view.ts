@@ -1,7 +1,7 @@
 /**
  * Lets the data commands see the rows as an application does: within a collection and through its encodings
  * (encoded-view.ts), or as the typed keys of a Redis database (redis-view.ts). A view still exchanges bytes with the
- * commands. Under the encodings json, msgpack and ordered, those bytes are JSON text (tagged-json.ts).
+ * commands. Under the encodings json, msgpack, object and ordered, those bytes are JSON text (tagged-json.ts).
  */
 
 import type { FamilyName } from '../../engine/options.js';
@@ -87,7 +87,7 @@ export function isShownAsJson(encoding: EncodingName | undefined): boolean {
 
 /** True for the encodings that store dates and the other types that JSON lacks. */
 export function keepsTypes(encoding: EncodingName | undefined): boolean {
-  return encoding === 'msgpack' || encoding === 'ordered';
+  return encoding === 'msgpack' || encoding === 'object' || encoding === 'ordered';
 }
 
 /** Converts pages of stored rows. An error is thrown after the rows that precede it. */

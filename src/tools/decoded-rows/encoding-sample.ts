@@ -86,7 +86,7 @@ export function sampleOr<T>(fallback: NoInfer<T>, sample: Promise<T>): Promise<T
 /** Returns the decoded items, or undefined if one of them is invalid in the encoding, or if all of them are text. */
 export function decodedUnlessText(
   items: readonly Uint8Array[],
-  encoding: 'ordered' | 'msgpack',
+  encoding: 'ordered' | 'msgpack' | 'object',
 ): unknown[] | undefined {
   if (items.every(isText)) return undefined;
   const coder = coderOf(encoding, 'valueEncoding');

@@ -1,16 +1,19 @@
 /**
  * Splits encoded objects into their fields, and joins them again. The fields stay bytes, because decoding and encoding
- * them again could round a number or change a type. Values are MessagePack under that encoding, and JSON under any
- * other.
+ * them again could round a number or change a type. Values are MessagePack under `msgpack`, and JSON under most
+ * other encodings. The fields of an `object` row share its shapes and its text, so such a row is converted to
+ * MessagePack before it is split, which holds the same values.
  */
 
 import { coderOf, type EncodingName } from '../../library/encoding/encoding.js';
 import {
+  decodeMsgpack,
   encodeMsgpack,
   joinMsgpackFields,
   splitMsgpackFields,
   visitMsgpackItems,
 } from '../../library/encoding/msgpack.js';
+import { encodeObject } from '../../library/encoding/object/encode.js';
 import { decodeUtf8 } from '../../library/encoding/utf8.js';
 import { elementsOf, propertiesOf } from '../json-lines/json-text.js';
 
@@ -29,10 +32,20 @@ export function isPlainObject(value: unknown): value is Fields {
 }
 
 export class RowFields {
-  readonly encoding: 'json' | 'msgpack';
+  readonly encoding: 'json' | 'msgpack' | 'object';
 
   constructor(valueEncoding: EncodingName | undefined) {
-    this.encoding = valueEncoding === 'msgpack' ? 'msgpack' : 'json';
+    this.encoding = valueEncoding === 'msgpack' || valueEncoding === 'object' ? valueEncoding : 'json';
+  }
+
+  /** Returns a row in the form that `split` takes. `value` is the result of `decode` for these bytes. */
+  splittable(bytes: Uint8Array, value: Fields): Uint8Array {
+    return this.encoding === 'object' ? encodeMsgpack(value) : bytes;
+  }
+
+  /** Returns the stored form of a row that `join` has made. */
+  storable(joined: Uint8Array): Uint8Array {
+    return this.encoding === 'object' ? encodeObject(decodeMsgpack(joined)) : joined;
   }
 
   /** Returns the names of the fields that a row loses if `given` replaces `stored`. */
@@ -70,7 +83,7 @@ export class RowFields {
 
   join(fields: readonly FieldBytes[]): Uint8Array {
     const members = fields.map((field) => Buffer.concat(field));
-    return this.encoding === 'msgpack' ? joinMsgpackFields(members) : Buffer.from(`{${members.join(',')}}`);
+    return this.encoding === 'json' ? Buffer.from(`{${members.join(',')}}`) : joinMsgpackFields(members);
   }
 
   /** Like `split`, for the elements of a list. */

@@ -1,6 +1,6 @@
 /**
- * The text form of `msgpack` and `ordered` data on the command line. It is JSON, in which an object with one of these
- * names as its only member stands for a value that JSON lacks, as in MongoDB's Extended JSON:
+ * The text form of `msgpack`, `object` and `ordered` data on the command line. It is JSON, in which an object with one
+ * of these names as its only member stands for a value that JSON lacks, as in MongoDB's Extended JSON:
  *
  *   {"$date":"2026-01-31T12:00:00.000Z"}   {"$bigint":"12"}   {"$bytes":"AP8="}
  *   {"$number":"NaN"}   {"$undefined":true}

@@ -34,7 +34,7 @@ export function viewFilter(flags: ViewFlags & FilterFlags): RowFilter | undefine
       ? `Cannot filter by a field: the values are read as ${encoding}, so they have no fields`
       : `Cannot use the condition: the values are read as ${encoding}, so they can be compared only with text in double quotes`,
     {
-      hint: 'Select a defined collection, or give --value-encoding json or msgpack. --contains finds text in any value',
+      hint: 'Select a defined collection, or give --value-encoding json, msgpack or object. --contains finds text in any value',
     },
   );
 }

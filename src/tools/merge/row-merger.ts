@@ -53,6 +53,7 @@ interface Node {
 }
 
 const NO_BYTES = new Uint8Array(0);
+const OBJECT_NAMES = { json: 'a JSON object', msgpack: 'a MessagePack object', object: 'an object' } as const;
 
 export class RowMerger {
   readonly #format: RowFields;
@@ -77,7 +78,7 @@ export class RowMerger {
         if (isDeep) this.#writeAtPath(row, column, node, changes);
         else this.#write(row, [column], node, column, changes);
       }
-      const value = this.#encode(row);
+      const value = this.#format.storable(this.#encode(row));
       this.#verify(row, value);
       return { value, changes };
     } catch (error) {
@@ -95,10 +96,13 @@ export class RowMerger {
   }
 
   #rootOf(bytes: Uint8Array, what: string): Node {
-    const node: Node = { name: NO_BYTES, bytes, value: this.#format.decode(bytes) };
-    node.fields = node.value === undefined ? undefined : this.#split(node);
-    if (node.fields !== undefined) return node;
-    throw refusal(`${what} is not a ${this.#format.encoding === 'json' ? 'JSON' : 'MessagePack'} object`);
+    const value = this.#format.decode(bytes);
+    if (value !== undefined) {
+      const node: Node = { name: NO_BYTES, bytes: this.#format.splittable(bytes, value), value };
+      node.fields = this.#split(node);
+      if (node.fields !== undefined) return node;
+    }
+    throw refusal(`${what} is not ${OBJECT_NAMES[this.#format.encoding]}`);
   }
 
   #fieldsOf(object: Node): Map<string, Node> {
@@ -195,7 +199,10 @@ export class RowMerger {
     try {
       return this.#format.encodeName(name);
     } catch {
-      throw refusal(`MessagePack cannot store the name ${shown(name)}`, 'Choose another name');
+      throw refusal(
+        `${this.#format.encoding === 'msgpack' ? 'MessagePack' : 'the encoding'} cannot store the name ${shown(name)}`,
+        'Choose another name',
+      );
     }
   }
 

@@ -21,10 +21,10 @@ import { formatTaggedJson } from '../../../tools/decoded-rows/tagged-json.js';
 import { cut } from '../shared/json-tree.js';
 import { CELL_LENGTH_MAX, VALUE_BYTES_MAX } from '../shared/limits.js';
 import type { Doubt, EncodingName, Place, PlaceInfo } from '../shared/messages.js';
-import { isJsonContainer, sampleValues, scopeOf } from './guess-encodings.js';
+import { isJsonContainer, isObjectRow, sampleValues, scopeOf } from './guess-encodings.js';
 
 /** `bytes` and `utf8` store the same bytes for a text, so the choice between those two is harmless. */
-const STRUCTURED = ['json', 'msgpack', 'ordered'] as const;
+const STRUCTURED = ['json', 'msgpack', 'object', 'ordered'] as const;
 const READING_LENGTH = 60;
 
 /**
@@ -76,6 +76,8 @@ function doubtAbout(part: Doubt['part'], encoding: EncodingName, items: readonly
     },
   ];
   for (const other of STRUCTURED) {
+    // Under `object`, any other value reads as it does under `msgpack`.
+    if (other === 'object' && (part === 'keyEncoding' || !isObjectRow(item))) continue;
     const text = decodedText(item, other);
     if (text !== undefined) readings.push({ encoding: other, text: cut(text, READING_LENGTH) });
   }
@@ -83,11 +85,12 @@ function doubtAbout(part: Doubt['part'], encoding: EncodingName, items: readonly
 }
 
 /**
- * Other data does not form a JSON container, or a MessagePack object with a named field, by chance. A scalar proves
- * nothing.
+ * Other data does not form a JSON container, a row of `object`, or a MessagePack object with a named field by chance. A
+ * scalar proves nothing.
  */
 function proves(encoding: EncodingName, bytes: Uint8Array): boolean {
   if (encoding === 'json') return isJsonContainer(bytes);
+  if (encoding === 'object') return isObjectRow(bytes);
   if (encoding === 'msgpack') return isMap(bytes) && /^\{"[^"]/.test(decodedText(bytes, encoding) ?? '');
   return encoding !== 'ordered' && STRUCTURED.every((other) => decodedText(bytes, other) === undefined);
 }

@@ -4,6 +4,7 @@
  */
 
 import { asBuffer } from '../../../base/bytes/bytes.js';
+import { MARK } from '../../../library/encoding/object/format.js';
 import { prefixOfPath } from '../../../tools/decoded-rows/collections.js';
 import {
   decodedUnlessText,
@@ -44,6 +45,7 @@ async function guessed(source: SampleSource, place: Place): Promise<Encodings> {
   const keyEncoding = hasOrderedKeys ? 'ordered' : 'bytes';
   if (hasMsgpackValues) return { keyEncoding, valueEncoding: 'msgpack' };
   const values = await sampleValues(source, scope);
+  if (values.some(isObjectRow)) return { keyEncoding, valueEncoding: 'object' };
   // This also recognizes MessagePack that is no object, such as counters.
   if (decodedUnlessText(values, 'msgpack') !== undefined) return { keyEncoding, valueEncoding: 'msgpack' };
   const isJson = values.filter(isJsonContainer).length > values.length / 2;
@@ -61,6 +63,11 @@ export async function sampleValues(source: SampleSource, scope: SampleScope): Pr
     values.push(value);
   }
   return values;
+}
+
+/** True for an array or object in the encoding `object`. Its lengths must all agree, which chance does not achieve. */
+export function isObjectRow(value: Uint8Array): boolean {
+  return value[0] === MARK && decodedUnlessText([value], 'object') !== undefined;
 }
 
 export function isJsonContainer(value: Uint8Array): boolean {

@@ -1,9 +1,9 @@
 /** The state of the page that the URL holds. It lies in the fragment, so keys and filters reach no log of a proxy. */
 
 import { useEffect, useRef, useState } from 'preact/hooks';
+import { ENCODINGS } from '../shared/encodings.js';
 import type { Anchor, EncodingName, Place, Query } from '../shared/messages.js';
 
-export const ENCODINGS: readonly EncodingName[] = ['bytes', 'utf8', 'json', 'msgpack', 'ordered'];
 export const FIRST: Anchor = { kind: 'first', at: '' };
 /** The value of `View.row` while a row is being added. No id has this character. */
 export const NEW_ROW = '+';
@@ -82,12 +82,13 @@ export function hashOf({ page, query, anchor, row, isFollowing }: View): string 
 function parseHash(hash: string): View {
   const params = new URLSearchParams(hash.slice(1));
   const one = (name: string): string | undefined => params.get(name) ?? undefined;
-  const encoding = (name: string): EncodingName | undefined => ENCODINGS.find((known) => known === one(name));
+  const encoding = (name: string, choices: readonly EncodingName[]): EncodingName | undefined =>
+    choices.find((known) => known === one(name));
   const place = {
     path: params.getAll('collection'),
     redis: params.has('redis') ? Number(one('redis')) : undefined,
-    keyEncoding: encoding('keys'),
-    valueEncoding: encoding('values'),
+    keyEncoding: encoding('keys', ENCODINGS.keyEncoding),
+    valueEncoding: encoding('values', ENCODINGS.valueEncoding),
   };
   const hasPlace = ['collection', 'redis', 'outside'].some((name) => params.has(name));
   const kind = ANCHORS.find((name) => params.has(name));

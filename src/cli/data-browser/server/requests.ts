@@ -4,6 +4,7 @@ import * as v from 'valibot';
 import { NokvError } from '../../../base/errors.js';
 import { KEY_BYTES_MAX } from '../../../base/limits.js';
 import { DATABASES } from '../../../redis/rows/row-keys.js';
+import { ENCODINGS } from '../shared/encodings.js';
 import { PAGE_ROWS, TABLE_ROWS_MAX } from '../shared/limits.js';
 import type { Calls, Streams } from '../shared/messages.js';
 
@@ -18,13 +19,12 @@ const texts = v.pipe(v.array(text), v.maxLength(LIST_MAX));
 const id = v.pipe(text, v.regex(/^[\w-]*$/), v.maxLength(Math.ceil((4 * KEY_BYTES_MAX) / 3)));
 const integer = (min: number, max: number): v.GenericSchema<number> =>
   v.pipe(v.number(), v.integer(), v.minValue(min), v.maxValue(max));
-const encoding = v.optional(v.picklist(['bytes', 'utf8', 'json', 'msgpack', 'ordered']));
 
 const place = v.object({
   path: texts,
   redis: v.optional(integer(0, DATABASES - 1)),
-  keyEncoding: encoding,
-  valueEncoding: encoding,
+  keyEncoding: v.optional(v.picklist(ENCODINGS.keyEncoding)),
+  valueEncoding: v.optional(v.picklist(ENCODINGS.valueEncoding)),
 });
 
 const query = v.object({

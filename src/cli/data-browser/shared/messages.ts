@@ -2,7 +2,7 @@
 
 import type { TableDetail, Tree, ValueLog } from './tree-messages.js';
 
-export type EncodingName = 'bytes' | 'utf8' | 'json' | 'msgpack' | 'ordered';
+export type EncodingName = 'bytes' | 'utf8' | 'json' | 'msgpack' | 'object' | 'ordered';
 
 /** A set of rows: a collection, the rows outside all collections, or a Redis database. */
 export interface Place {

@@ -163,6 +163,7 @@ export class ClientView extends HandleView<ClusterClient, ClusterTransaction> {
     const { client, format } = this;
     return {
       prefix: format.prefix,
+      allowsObjectRows: () => client.hasClusterFeature('objectRows'),
       viewOf: (other) => new ClientView(client, other) as unknown as PlainView,
       viewIn: (transaction, place) =>
         this.viewOf(transaction as unknown as ClusterTransaction).in(place) as unknown as DecodedReads,

@@ -11,17 +11,22 @@ import { faultOfKind, type IndexKind, isOrdinary, isSameKind, KIND_OPTIONS } fro
 export const DEFINITION_FORMAT = 1;
 /** The format while any index is not ordinary. */
 const KINDS_FORMAT = 2;
-/** All properties that a definition and an index may have in format 2. */
+/** The format of a collection with the encoding `object`. Release 0.10.0 would call the other formats corrupt. */
+const OBJECT_FORMAT = 3;
+/** All properties that a definition and an index may have from format 2 on. */
 const PROPERTIES = 'format keyEncoding valueEncoding generation nextId indexes garbage failedIds isAdopting'.split(' ');
 const INDEX_PROPERTIES = [...'name fields unique id state previousId healthyRebuildId'.split(' '), ...KIND_OPTIONS];
 export const KEY_ENCODINGS: readonly unknown[] = ['bytes', 'utf8', 'ordered', 'json', 'msgpack'];
-export const VALUE_ENCODINGS: readonly unknown[] = ['json', 'msgpack'];
+export const VALUE_ENCODINGS: readonly unknown[] = ['json', 'msgpack', 'object'];
 const STATES: readonly unknown[] = ['building', 'ready', 'rebuilding', 'stale'];
 
 export interface Encodings {
   readonly keyEncoding: EncodingName;
-  readonly valueEncoding: 'json' | 'msgpack';
+  readonly valueEncoding: 'json' | 'msgpack' | 'object';
 }
+
+/** Stands in for the encodings of a collection in calls that decode no row. Their code is always loaded. */
+export const NO_ENCODINGS: Encodings = { keyEncoding: 'bytes', valueEncoding: 'json' };
 
 export interface IndexShape extends IndexKind {
   readonly name: string;
@@ -62,14 +67,16 @@ export interface Definition extends Encodings {
   readonly isAdopting: boolean;
 }
 
-/** Chooses the oldest format that can hold the indexes, whatever `definition.format` says. */
+/** Chooses the oldest format that can hold the encoding and the indexes, whatever `definition.format` says. */
 export function encodeDefinition(definition: Definition): Uint8Array {
-  if (definition.indexes.every(isOrdinary)) {
+  const isOfObjects = definition.valueEncoding === 'object';
+  if (!isOfObjects && definition.indexes.every(isOrdinary)) {
     return Buffer.from(JSON.stringify({ ...definition, format: DEFINITION_FORMAT }));
   }
   // Format 1 may have carried unknown properties, which would make format 2 unreadable.
   const indexes = definition.indexes.map((index) => only(INDEX_PROPERTIES, index));
-  return Buffer.from(JSON.stringify({ ...only(PROPERTIES, definition), format: KINDS_FORMAT, indexes }));
+  const format = isOfObjects ? OBJECT_FORMAT : KINDS_FORMAT;
+  return Buffer.from(JSON.stringify({ ...only(PROPERTIES, definition), format, indexes }));
 }
 
 const only = (names: readonly string[], object: object): object =>
@@ -84,7 +91,7 @@ export function decodeDefinition(bytes: Uint8Array, collection: string): Definit
   if (found !== undefined && isWellFormed(found) && fitsItsFormat(found)) return found;
   const details = { collection };
   const what = `Cannot read the definition of collection "${collection}"`;
-  // Whatever this release does not understand in format 2 may come from a newer one, so it is no proof of corruption.
+  // Whatever this release does not understand from format 2 on may come from a newer one, and proves no corruption.
   if (typeof found?.format === 'number' && found.format !== DEFINITION_FORMAT) {
     throw new NokvError('NOKV_FORMAT', `${what}: it has an unknown format`, {
       details: { format: found.format, ...details },
@@ -120,9 +127,10 @@ function parsed(bytes: Uint8Array): Partial<Definition> | undefined {
 
 function fitsItsFormat(definition: Definition): boolean {
   const { format, indexes } = definition;
-  if (format === DEFINITION_FORMAT) return indexes.every(isOrdinary);
+  const isOfObjects = definition.valueEncoding === 'object';
+  if (format === DEFINITION_FORMAT) return !isOfObjects && indexes.every(isOrdinary);
   return (
-    format === KINDS_FORMAT &&
+    format === (isOfObjects ? OBJECT_FORMAT : KINDS_FORMAT) &&
     hasOnly(PROPERTIES, definition) &&
     indexes.every((index) => hasOnly(INDEX_PROPERTIES, index) && faultOfKind(index) === undefined)
   );

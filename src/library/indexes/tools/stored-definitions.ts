@@ -5,14 +5,11 @@
 
 import { hasCode } from '../../../base/errors.js';
 import { CollectionKeys } from '../collection-keys.js';
-import type { Encodings } from '../format/definition.js';
+import { NO_ENCODINGS } from '../format/definition.js';
 import { definitionKeyOf } from '../format/layout.js';
 import { hostOf, prefixOf } from './tools.js';
 
 type Path = readonly string[];
-
-/** Stands in for the encodings of a collection without a definition, whose rows are never decoded. */
-const NO_ENCODINGS: Encodings = { keyEncoding: 'bytes', valueEncoding: 'json' };
 
 /** Returns the keys of the collection at `path`, whether or not it is defined. */
 export function keysAt(place: object, path: Path, encodings = NO_ENCODINGS): CollectionKeys {

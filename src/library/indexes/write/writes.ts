@@ -50,7 +50,7 @@ export const WRITE_NAMES = {
   transactionDel: new Set<string>(),
 };
 
-/** Stands for the value of a delete. A put may store `undefined` with the encoding `msgpack`. */
+/** Stands for the value of a delete. A put may store `undefined` under `object` and `msgpack`. */
 export const DELETED = Symbol('deleted');
 
 /** A value that `modify` has already passed through the handle's schema and encoded. The write owns the bytes. */

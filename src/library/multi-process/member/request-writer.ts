@@ -7,7 +7,8 @@ import { DEFERRED, type WriteDurability } from '../../../base/arguments/checks.j
 import { ByteWriter } from '../../../base/bytes/byte-writer.js';
 import { pooledCopy } from '../../../base/bytes/pooled-bytes.js';
 import type { Env } from '../../../base/env.js';
-import { ConflictError, rangeError, TransactionTooLargeError } from '../../../base/errors.js';
+import { ConflictError, hasCode, rangeError, TransactionTooLargeError } from '../../../base/errors.js';
+import { hasFeature } from '../../../base/features.js';
 import { KIB } from '../../../base/limits.js';
 import { looksLikeDefinitionKey } from '../../../base/rows/definition-key.js';
 import { runSoon } from '../../../base/time/microtask.js';
@@ -186,6 +187,7 @@ export class RequestWriter implements RemoteWriter, CallGroupSender {
     const request = this.#endWrite(operations, flagOf(durability) | FLAG_CALL_GROUP | (isAtomic ? FLAG_ATOMIC : 0));
     request.weight = operations.length * GROUPED_ROW_WEIGHT;
     request.exemptBytes = body.length - waitingBytes;
+    request.needsObjectRows = collections.some(({ encodings }) => encodings.valueEncoding === 'object');
     return this.#add(request).promise.then(() => {
       const refusals = decodeRefusals(request.value);
       for (const refusal of refusals) {
@@ -284,6 +286,15 @@ export class RequestWriter implements RemoteWriter, CallGroupSender {
     await this.#add(request).promise;
   }
 
+  async allKnowObjectRows(): Promise<boolean> {
+    try {
+      return hasFeature('member', await this.call('oldestVersion', undefined), 'objectRows');
+    } catch (error) {
+      if (hasCode(error, 'NOKV_FORMAT')) return false;
+      throw error;
+    }
+  }
+
   /** Calls the owner. After a takeover the call is repeated, so it must be idempotent. */
   async call<Name extends CallName>(
     name: Name,
@@ -297,6 +308,7 @@ export class RequestWriter implements RemoteWriter, CallGroupSender {
     const request = new Request(KIND_CALL, priority ?? (type.isOrdered ? 'ordered' : 'urgent'));
     request.call = name;
     request.changesRows = name === 'ingest';
+    request.needsObjectRows = name === 'oldestVersion';
     this.#add(request);
     request.delaysClose = name === 'sync' || name === 'flush';
     await request.promise;

@@ -72,6 +72,8 @@ export class Request {
   body: Uint8Array = EMPTY_BYTES;
   /** Replaces the body for an owner without the feature `unsyncedReads`. */
   olderBody: Uint8Array | undefined = undefined;
+  /** If true, an owner without the feature `objectRows` would take the request for a malformed one. */
+  needsObjectRows = false;
   /** If true, `close` waits for the response. */
   delaysClose: boolean;
   /** If true, the request changes rows, so its outcome is unknown if it is abandoned after it was sent. */
@@ -170,6 +172,9 @@ export class Requests {
 
   #enqueue(request: Request): void {
     if (request.isDeferred) return;
+    if (request.needsObjectRows && this.channel !== undefined && !hasFeature('member', this.version, 'objectRows')) {
+      return this.fail(request.id, ownerLacksObjectRows());
+    }
     // The ordered writes must always find slots, so surplus urgent writes wait in line with them.
     const hasSlot = request.kind !== KIND_WRITE || this.#slots - this.#freeSlots.length < SLOTS_MAX - WINDOW_REQUESTS;
     if (request.priority === 'ordered' || !hasSlot) this.#unsent.push(request);
@@ -334,6 +339,16 @@ const backlogBytesOf = ({ body, exemptBytes }: Request): number => body.length -
 
 /** Returns a reader of a call's result. */
 export const resultOf = ({ value }: Request): ByteReader => new ByteReader(value, 0, value.length);
+
+function ownerLacksObjectRows(): NokvError {
+  return new NokvError(
+    'NOKV_FORMAT',
+    'Cannot use valueEncoding "object": the owner of the database runs release 0.10.0',
+    {
+      hint: 'Nothing was written. Upgrade or stop the processes of that release',
+    },
+  );
+}
 
 function forgotten(): NokvError {
   return new NokvError(

@@ -35,6 +35,8 @@ export interface SharedServers {
    * Drops the history that the owner keeps without watchers, if no member can need it. The memtables must be flushed.
    */
   readonly dropShortHistory: () => Promise<void>;
+  /** Resolves to the oldest protocol version that a member may have. */
+  readonly oldestVersion: () => Promise<number>;
 }
 
 export class CallServer {
@@ -70,6 +72,7 @@ export class CallServer {
     },
     ingest: (request) => this.#shared.ingests.ingest(this.#member.memberId, request),
     stats: () => this.#db.stats(),
+    oldestVersion: () => this.#shared.oldestVersion(),
     claimLog: (follower) => this.#shared.log.claim(this.#member, follower),
     keepLog: (follower) => this.#shared.log.keep(this.#member, follower),
     startLog: (request) => this.#shared.log.start(this.#member, request),

@@ -2,10 +2,11 @@
 
 import type { JSX } from 'preact';
 import { useRef, useState } from 'preact/hooks';
+import { ENCODINGS } from '../../shared/encodings.js';
 import type { EncodingName, IndexSummary, PlaceInfo } from '../../shared/messages.js';
 import { Button, fieldOf, Icon } from '../controls.js';
 import { useShortcuts } from '../hooks.js';
-import { ENCODINGS, FIRST, type Navigate, NO_BOUNDS, type View, withQuery } from '../view.js';
+import { FIRST, type Navigate, NO_BOUNDS, type View, withQuery } from '../view.js';
 import { Conditions } from './conditions.js';
 
 interface ControlProps {
@@ -207,7 +208,7 @@ function Encodings({ view, info, navigate }: ControlProps & { readonly info: Pla
           }
           onChange={({ currentTarget }) => choose(part, currentTarget.value)}
         >
-          {ENCODINGS.map((name) => (
+          {ENCODINGS[part].map((name) => (
             <option value={name}>
               {part === 'keyEncoding' ? 'Keys' : 'Values'}: {name}
             </option>
