@@ -366,7 +366,7 @@ function packableItems(items: readonly unknown[], setting: Setting): readonly un
   let changed: unknown[] | undefined;
   for (let i = 0; i < items.length; i++) {
     const item = packablePart(items[i], i, setting);
-    if (item === items[i] || Number.isNaN(item)) continue;
+    if (Object.is(item, items[i])) continue;
     changed ??= [...items];
     changed[i] = item;
   }
@@ -380,7 +380,7 @@ function packableFields(fields: Readonly<Record<string, unknown>>, setting: Sett
     if (!Object.prototype.hasOwnProperty.call(fields, name)) continue;
     checkName(name);
     const field = packablePart(fields[name], name, setting);
-    if (field === fields[name] || Number.isNaN(field)) continue;
+    if (Object.is(field, fields[name])) continue;
     changed ??= { ...fields };
     changed[name] = field;
   }

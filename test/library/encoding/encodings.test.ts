@@ -55,6 +55,11 @@ describe('msgpack', () => {
     ]);
   });
 
+  it('stores a NaN that a box or a toJSON holds', () => {
+    const held = [Object(NaN), { toJSON: () => NaN }];
+    expect(roundTrip('msgpack', [held, { ...held }])).toEqual([[NaN, NaN], { 0: NaN, 1: NaN }]);
+  });
+
   it('round-trips every other kind of typed array', () => {
     const integers = [Int8Array, Uint8ClampedArray, Int16Array, Uint16Array, Int32Array, Uint32Array];
     const kinds = [...integers, Float32Array, Float64Array, BigInt64Array, BigUint64Array];
