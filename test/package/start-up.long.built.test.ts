@@ -88,6 +88,18 @@ describe('the library', () => {
     expect(loadedBy(script, temporaryDirectory()).sources).toContain('src/library/encoding/msgpack.ts');
   });
 
+  it('loads `object`, and MessagePack with it, only when that encoding is chosen', () => {
+    const workdir = temporaryDirectory();
+    const encodingsOf = (use: string): string[] => {
+      const script = `require('./entry/index.cjs').open(process.argv[1]).then(async (db) => (${use}, db.close()))`;
+      const { sources } = loadedBy(script, workdir);
+      return ['msgpack', 'object/decode'].filter((name) => sources.includes(`src/library/encoding/${name}.ts`));
+    };
+    expect(encodingsOf(`await db.define('old', { valueEncoding: 'msgpack' })`)).toEqual(['msgpack']);
+    expect(encodingsOf(`await db.define('old')`)).toEqual(['msgpack']);
+    expect(encodingsOf(`db.collection('new', { valueEncoding: 'object' })`)).toEqual(['msgpack', 'object/decode']);
+  });
+
   it('loads the code of indexes only in `define`', () => {
     const hasIndexes = (script: string): boolean =>
       loadedBy(script, temporaryDirectory()).sources.includes('src/library/indexes/write/row-writer.ts');

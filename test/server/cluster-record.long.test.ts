@@ -7,7 +7,7 @@ import type { InitialRegion } from '../../src/cluster/raftstore/region/initial-r
 import type * as Records from '../../src/cluster/rpc/messages/cluster-record.js';
 import type { ClusterAdmin } from '../../src/library/client/admin/cluster-admin.js';
 import { ClusterClient as ByteClient } from '../../src/library/client/cluster-client.js';
-import type { ClusterClient } from '../../src/library/client/index.js';
+import { type ClusterClient, connectWithEnv } from '../../src/library/client/index.js';
 import { reachCluster } from '../../src/library/client/reach-cluster.js';
 import type { NodeOptions } from '../../src/server/store/node.js';
 import { PORT, SimulatedCluster, timesOf } from '../support/simulated-cluster.js';
@@ -316,6 +316,25 @@ describe('the cluster version', () => {
     expect((await cluster.agreed()).version).toBe(5);
     await world.until(() => db.hasClusterFeature('objectRows'), 3000);
     expect((await connect()).hasClusterFeature('objectRows')).toBe(true);
+  });
+
+  it('decides whether a new defined collection may have the encoding object', async () => {
+    past.version = 4;
+    const world = new SimulatedWorld(9);
+    const cluster = await new Cluster(world, 1, 1, 1).start();
+    await world.until(() => cluster.registered.length === 1);
+    const define = async (name: string, options = {}): Promise<string> => {
+      const db = await world.settled(connectWithEnv(cluster.clientEnv(), cluster.addresses, {}));
+      return (await world.settled(db.define(name, options))).valueEncoding;
+    };
+    expect(await define('old')).toBe('msgpack');
+    await expect(define('new', { valueEncoding: 'object' })).rejects.toMatchObject({
+      code: 'NOKV_FORMAT',
+      hint: expect.stringContaining('nokv cluster upgrade') as string,
+    });
+    await cluster.command((admin) => admin.raiseVersion());
+    await cluster.agreed();
+    expect([await define('old'), await define('new')]).toEqual(['msgpack', 'object']);
   });
 
   it('is raised only while all nodes answer', async () => {

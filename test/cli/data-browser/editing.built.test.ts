@@ -233,6 +233,7 @@ it.each([
   ['msgpack', 12_345, ['bytes \\xcd09', 'msgpack 12345']],
   ['json', 'open', ['bytes "open"', 'json "open"']],
   ['msgpack', { a: 1 }, undefined],
+  ['object', { a: 1 }, undefined],
   ['json', { a: 1 }, undefined],
   ['utf8', 'plain words', undefined],
 ] as const)(

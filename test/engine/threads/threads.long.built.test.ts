@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { pathToFileURL } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import { expect, it } from 'vitest';
+import type * as Library from '../../../src/index.js';
 import { ROOT, runNode } from '../../commands/support/spawn.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
 
@@ -122,4 +123,25 @@ it('threads with a database each attach to each other at the same time', async (
   workers[1]?.postMessage(first);
   expect(await names).toEqual([...directories].reverse());
   await Promise.all(workers.map((worker) => worker.terminate()));
+});
+
+const OBJECT_READER = `
+  import('node:worker_threads').then(async ({ parentPort, workerData }) => {
+    const { attach } = await import(workerData.library);
+    const reader = attach(workerData.handle, { keyEncoding: 'utf8', valueEncoding: 'object' });
+    parentPort.postMessage([reader.get('flushed'), ...[...reader.scan()].map(({ value }) => value)]);
+    reader.close();
+  });
+`;
+
+it('a reader thread decodes rows of the encoding object', async () => {
+  const { open } = (await import(LIBRARY)) as typeof Library;
+  await using db = await open(temporaryDirectory(), { keyEncoding: 'utf8', valueEncoding: 'object' });
+  const row = { name: 'Zoë', at: new Date(5), photo: Uint8Array.of(1), roles: new Set([7n]) };
+  await db.put('flushed', row);
+  await db.flush();
+  await db.put('recent', [row]);
+  const worker = new Worker(OBJECT_READER, { eval: true, workerData: { library: LIBRARY, handle: db.handle } });
+  const [[rows]] = await Promise.all([once(worker, 'message'), once(worker, 'exit')]);
+  expect(rows).toEqual([row, row, [row]]);
 });

@@ -53,7 +53,7 @@ describe('the size of a decoded value', () => {
   });
 });
 
-describe.each(['json', 'msgpack'] as const)('a value in %s', (valueEncoding) => {
+describe.each(['json', 'msgpack', 'object'] as const)('a value in %s', (valueEncoding) => {
   const format = BYTE_ROWS.with({ valueEncoding });
   const roundTrip = (value: unknown): unknown => format.valueFrom(Buffer.from(format.valueOf(value, 'k')), 'k');
 
@@ -64,6 +64,12 @@ describe.each(['json', 'msgpack'] as const)('a value in %s', (valueEncoding) => 
         message: expect.stringMatching(/key 'k'.*more than the heap of 8 MiB.*max-old-space-size/),
       }),
     );
+  });
+
+  it('is refused if only its parts together exceed the heap', () => {
+    const part = listOf(() => ({}), 10_000);
+    const parts = listOf(() => (valueEncoding === 'json' ? part : new Set([part])), 16);
+    expect(() => roundTrip(parts)).toThrow('more than the heap');
   });
 
   it.each(['a', 'ü'])('is decoded if it is long but fits (%s)', (letter) => {

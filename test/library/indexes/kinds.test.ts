@@ -50,6 +50,8 @@ it.each([
   [{}, { each: ['a'] }, 'NOKV_FORMAT'],
   [{}, { ignoreCase: ['b'] }, 'NOKV_FORMAT'],
   [{ format: 3 }, {}, 'NOKV_FORMAT'],
+  [{ format: 4, valueEncoding: 'object' }, {}, 'NOKV_FORMAT'],
+  [{ format: 2, valueEncoding: 'object' }, {}, 'NOKV_FORMAT'],
   [{ format: 1 }, {}, 'NOKV_CORRUPTION'],
 ])('refuses a definition with %j and a sparse index with %j', (own, ofIndex, code) => {
   const bytes = Buffer.from(JSON.stringify(definitionWith(own, ofIndex)));

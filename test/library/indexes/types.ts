@@ -38,7 +38,7 @@ export async function onFields(db: Database): Promise<unknown[]> {
   await byCity.page({ prefix: [1843] });
   // @ts-expect-error utf8 cannot store a number
   await db.define<number, User>('users', ENCODINGS);
-  // @ts-expect-error the values must be json or msgpack
+  // @ts-expect-error the values must be object, json or msgpack
   await db.define('users', { keyEncoding: 'utf8', valueEncoding: 'utf8' });
   const trees = await db.define<number, Tree>('trees', { ...ENCODINGS, keyEncoding: 'ordered' });
   await trees.index('grandparent', { fields: ['parent.parent.name'] });

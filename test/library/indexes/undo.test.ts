@@ -147,3 +147,19 @@ it('leaves the collections of the library out of Redis database 0, and reports t
   };
   await settled(scenario());
 });
+
+it('an undo restores the rows and the index entries of a collection with the encoding object', async () => {
+  const { db, settled, undo, now } = await stage();
+  const scenario = async (): Promise<void> => {
+    const users = await db.define('users', { keyEncoding: 'utf8', valueEncoding: 'object' });
+    const byBirth = await users.index('born', { fields: ['born'], unique: true });
+    const ada = { name: 'Ada', born: new Date(5) };
+    await users.put('ada', ada);
+    const asOf = await now();
+    await users.put('ada', { born: new Date(6) });
+    await undo({ asOf });
+    expect((await byBirth.get([ada.born]))?.value).toEqual(ada);
+    expect(await users.check()).toMatchObject({ isConsistent: true });
+  };
+  await settled(scenario());
+});

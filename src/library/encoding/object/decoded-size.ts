@@ -1,6 +1,15 @@
 /** Refuses a row of `object` that cannot fit into the heap. ../decoded-size.ts explains the method. */
 
-import { addMsgpack, DATE as DATE_SIZE, HEADER, OBJECT, SLOT, Tally, TYPED_ARRAY } from '../decoded-size.js';
+import {
+  addMsgpack,
+  DATE as DATE_SIZE,
+  HEADER,
+  OBJECT,
+  SLOT,
+  SPARE_PROPERTIES,
+  Tally,
+  TYPED_ARRAY,
+} from '../decoded-size.js';
 import { ROW } from './cursor.js';
 import {
   BINARY,
@@ -37,7 +46,7 @@ export function checkObjectSize(heapBytes: number): void {
     const tag = bytes[at++] as number;
     if (tag < SMALL_INTEGER) addString(tag);
     else if (tag < SHAPED) continue;
-    else if (tag < SHORT_ARRAY) tally.add(OBJECT + SLOT * (ROW_SHAPES[tag - SHAPED]?.fields ?? 0));
+    else if (tag < SHORT_ARRAY) tally.add(OBJECT + SLOT * (ROW_SHAPES[tag - SHAPED]?.fields || SPARE_PROPERTIES));
     else if (tag < NULL) tally.addArray(tag - SHORT_ARRAY);
     else at += OPERAND_BYTES[tag - NULL] ?? 0;
     if (tag === DATE) tally.add(DATE_SIZE);
