@@ -41,7 +41,7 @@ describe.each<Shape>(['a workdir', 'a workdir with a member', 'a cluster'])('on 
     await out(Import, `${csv} --collection users --key-column id --column-type id=number --merge`);
     expect(await out(IndexGet, 'city Bern --collection users --keys-only')).toBe('1\n');
     await program(async (db) => {
-      const users = await db.define('users');
+      const users = await db.define<number, object>('users');
       expect(users.valueEncoding).toBe('object');
       // The condition holds only if the commands have stored the bytes that the library would.
       await users.del(1, { ifValue: { ...ADA, born: new Date('2000-01-31'), address: { city: 'Bern', zip: 7n } } });
@@ -50,7 +50,7 @@ describe.each<Shape>(['a workdir', 'a workdir with a member', 'a cluster'])('on 
 
   it('move an export between msgpack and object', async () => {
     const { home, program, out } = await start();
-    await program(async (db) => (await db.define('old', { valueEncoding: 'msgpack' })).put(1, ADA));
+    await program(async (db) => (await db.define<number, object>('old', { valueEncoding: 'msgpack' })).put(1, ADA));
     const [first, second] = [join(home, 'first.jsonl'), join(home, 'second.jsonl')];
     await out(Export, `--collection old --out ${first}`);
     await out(Import, `${first} --collection plain --key-encoding ordered --value-encoding object`);

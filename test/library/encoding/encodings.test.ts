@@ -56,8 +56,8 @@ describe('msgpack', () => {
   });
 
   it('stores a NaN that a box or a toJSON holds', () => {
-    const held = [Object(NaN), { toJSON: () => NaN }];
-    expect(roundTrip('msgpack', [held, { ...held }])).toEqual([[NaN, NaN], { 0: NaN, 1: NaN }]);
+    const held: unknown[] = [Object(NaN), { toJSON: () => NaN }];
+    expect(roundTrip('msgpack', [held, { 0: held[0], 1: held[1] }])).toEqual([[NaN, NaN], { 0: NaN, 1: NaN }]);
   });
 
   it('round-trips every other kind of typed array', () => {

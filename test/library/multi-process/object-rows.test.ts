@@ -40,7 +40,8 @@ test('a member of 0.10.0 keeps the default msgpack until it leaves', async () =>
 test('a member that lives without a connection counts as one of 0.10.0', async () => {
   const machine = new LocalMachine();
   const { db } = await machine.open();
-  const absent = await (await machine.start().env.memberSite!('/db')).announce();
+  const { env } = machine.start();
+  const absent = await (await env.memberSite!('/db', env)).announce();
   await expectOnlyMsgpack(machine, db);
   const defining = db.define('orders');
   await machine.quiet();

@@ -2,9 +2,10 @@
  * The position of the decoder of `object` in its row (format.ts), and the text of the current piece. The decoder calls
  * no code of the application, so one cursor is enough.
  *
- * A usual row is copied to BYTES, where the bytes of earlier rows follow it. The decoder may read tags and numbers
- * there, but `closeRow` then refuses the row. Text and byte arrays are checked against their bounds before they are
- * read.
+ * A row is read where it lies if its source is large, as a cache or a memtable is. Any other row is copied to BYTES,
+ * which costs less than a new DataView. In both places, the bytes of other rows follow it. The decoder may read tags
+ * and numbers there, but `closeRow` then refuses the row. Text and byte arrays are checked against their bounds before
+ * they are read.
  */
 
 import { BYTES, latin1Slice, loadRow, ROW_BYTES_MAX, VIEW } from '../shaped/row.js';
@@ -13,10 +14,10 @@ import { malformed, SHAPES_AT } from './format.js';
 import { readShapes } from './shape-list.js';
 
 export const ROW = {
-  /** The row begins at offset 0 of these. `bytes` is never a Buffer, so its method `slice` copies. */
+  /** The memory that holds the row. All offsets refer to it. */
   bytes: BYTES as Uint8Array,
   view: VIEW as DataView,
-  /** The offsets of the next tag, of the end of the body, of the end of the current piece, and of the end of the row. */
+  /** The offset of the next tag, and the ends of the body, of the current piece and of the row. */
   at: 0,
   bodyEnd: 0,
   pieceEnd: 0,
@@ -29,23 +30,36 @@ export const ROW = {
   textAt: 0,
 };
 
+// eslint-disable-next-line no-restricted-syntax -- one cache for the thread: no result depends on it
+const VIEWS = new WeakMap<Uint8Array, DataView>();
+
 /** Moves the cursor to the value of source[start, start + length). `releaseRow` must follow. @throws Error */
 export function openRow(source: Uint8Array, start: number, length: number): void {
   if (length < SHAPES_AT) malformed();
-  loadRow(source, start, Math.min(length, ROW_BYTES_MAX));
-  if (length > ROW_BYTES_MAX) {
-    ROW.bytes = new Uint8Array(source.buffer, source.byteOffset + start, length);
-    ROW.view = new DataView(source.buffer, source.byteOffset + start, length);
+  if (source.length > ROW_BYTES_MAX) {
+    ROW.bytes = source;
+    ROW.view = VIEWS.get(source) ?? newView(source);
+  } else {
+    loadRow(source, start, length);
+    start = 0;
   }
-  ROW.shapeCount = BYTES[1] as number;
-  const at = readShapes(ROW.shapeCount, length);
-  const bodyBytes = VIEW.getUint32(at, true);
-  if (at + 4 + bodyBytes > length) malformed();
-  ROW.at = at + 4;
-  ROW.pieceEnd = ROW.bodyEnd = at + 4 + bodyBytes;
-  ROW.end = length;
+  const { bytes, view } = ROW;
+  const end = start + length;
+  const bodyAt = readShapes(bytes, view, start, end) + 4;
+  const bodyBytes = view.getUint32(bodyAt - 4, true);
+  if (bodyAt + bodyBytes > end) malformed();
+  ROW.shapeCount = view.getUint8(start + 1);
+  ROW.at = bodyAt;
+  ROW.pieceEnd = ROW.bodyEnd = bodyAt + bodyBytes;
+  ROW.end = end;
   ROW.elementsLeft = bodyBytes;
   ROW.textAt = 0;
+}
+
+function newView(source: Uint8Array): DataView {
+  const view = new DataView(source.buffer, source.byteOffset, source.length);
+  VIEWS.set(source, view);
+  return view;
 }
 
 /** Decodes the next piece with one native call. The strings of the current piece must have been read. @throws Error */
@@ -68,7 +82,6 @@ export function closeRow(): void {
 /** Drops the references to the memory of the row. */
 export function releaseRow(): void {
   ROW.text = '';
-  if (ROW.bytes === BYTES) return;
   ROW.bytes = BYTES;
   ROW.view = VIEW;
 }

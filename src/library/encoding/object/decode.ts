@@ -53,7 +53,7 @@ export function decodeObject(bytes: Uint8Array, start = 0, length = bytes.length
     openRow(bytes, start, length);
     const heapBytes = endangeredHeapBytes(length);
     if (heapBytes !== undefined) checkObjectSize(heapBytes);
-    if (ROW.pieceEnd < length) enterPiece();
+    if (ROW.pieceEnd < ROW.end) enterPiece();
     const value = readValue(0);
     closeRow();
     return value;
@@ -140,7 +140,7 @@ function dateOf(ms: number): Date {
 function readSized(tag: typeof BINARY | typeof PACKED, length: number): unknown {
   const start = pass(length);
   if (start + length > ROW.bodyEnd) malformed();
-  if (tag === BINARY) return ROW.bytes.slice(start, start + length);
+  if (tag === BINARY) return new Uint8Array(ROW.bytes.subarray(start, start + length));
   // The shaped decoder of MessagePack would copy its input over the row.
   return unpackMsgpack(ROW.bytes, start, length);
 }

@@ -5,7 +5,7 @@
  */
 
 import { ShapeCompiler } from '../shaped/compiler.js';
-import { BYTES, latin1Slice, VIEW } from '../shaped/row.js';
+import { latin1Slice } from '../shaped/row.js';
 import { Shape } from '../shaped/shape.js';
 import { decodeUtf8 } from '../utf8.js';
 import { FIELDS_MAX, malformed, SHAPE_HEAD_BYTES, SHAPES_AT, SHAPES_END_MAX, SHAPES_MAX } from './format.js';
@@ -25,44 +25,46 @@ export const OBJECT_COMPILER = new ShapeCompiler(LITERAL_USES, () => void BUCKET
 export const ROW_SHAPES = new Array<Shape>(SHAPES_MAX).fill(new Shape());
 
 /**
- * Fills ROW_SHAPES from the row in BYTES, and returns the offset after its shapes.
- * @throws Error if they are malformed
+ * Fills ROW_SHAPES from the row at [start, rowEnd) of `bytes`, and returns the offset after its shapes. `view` covers
+ * the same memory. @throws Error if they are malformed
  */
-export function readShapes(count: number, rowBytes: number): number {
-  const endMax = Math.min(rowBytes, SHAPES_END_MAX);
+export function readShapes(bytes: Uint8Array, view: DataView, start: number, rowEnd: number): number {
+  const endMax = Math.min(rowEnd, start + SHAPES_END_MAX);
+  const count = view.getUint8(start + 1);
   if (count > SHAPES_MAX) malformed();
-  let at = SHAPES_AT;
+  let at = start + SHAPES_AT;
   for (let i = 0; i < count; i++) {
-    const head = VIEW.getInt32(at, true);
+    const head = view.getInt32(at, true);
     const end = at + (head & 0xffff);
     if (end < at + SHAPE_HEAD_BYTES || end > endMax) malformed();
-    ROW_SHAPES[i] = BUCKETS[(head >>> 16) % BUCKET_COUNT]?.successorAt(at) ?? newShape(head, at, end);
+    ROW_SHAPES[i] = BUCKETS[(head >>> 16) % BUCKET_COUNT]?.successorAt(view, at) ?? newShape(bytes, view, at, end);
     at = end;
   }
   return at;
 }
 
-function newShape(head: number, start: number, end: number): Shape {
-  const names = namesIn(start + SHAPE_HEAD_BYTES, end);
+function newShape(bytes: Uint8Array, view: DataView, start: number, end: number): Shape {
+  const names = namesIn(bytes, start + SHAPE_HEAD_BYTES, end);
+  const head = view.getInt32(start, true);
   const hash = head >>> 16;
   const isRecurring = SEEN_HEADS[hash % SEEN_HEADS.length] === head;
   SEEN_HEADS[hash % SEEN_HEADS.length] = head;
   if (!isRecurring || !OBJECT_COMPILER.mayLearn) return new Shape(undefined, names);
-  const shape = new Shape(undefined, names, start, end - start);
+  const shape = new Shape(undefined, names, start, end - start, view);
   OBJECT_COMPILER.learn((BUCKETS[hash % BUCKET_COUNT] ??= new Shape()), shape);
   return shape;
 }
 
-function namesIn(start: number, end: number): string[] {
+function namesIn(bytes: Uint8Array, start: number, end: number): string[] {
   const names: string[] = [];
-  const text = latin1Slice.call(BYTES, start, end);
+  const text = latin1Slice.call(bytes, start, end);
   for (let at = start; at < end;) {
     const from = at + 1;
-    at = from + (BYTES[at] as number);
+    at = from + (bytes[at] as number);
     if (at > end || names.length === FIELDS_MAX) malformed();
     let bits = 0;
-    for (let i = from; i < at; i++) bits |= BYTES[i] as number;
-    names.push(checkedName(bits < 0x80 ? text.slice(from - start, at - start) : decodeUtf8(BYTES, from, at - from)));
+    for (let i = from; i < at; i++) bits |= bytes[i] as number;
+    names.push(checkedName(bits < 0x80 ? text.slice(from - start, at - start) : decodeUtf8(bytes, from, at - from)));
   }
   return names;
 }

@@ -45,14 +45,15 @@ export class Shape {
   /** The number of objects that have ended with this shape outside of a trace. */
   uses = 0;
 
-  constructor(parent?: Shape, names: readonly string[] = [], at = 0, length = 0) {
+  /** The names are stored at [at, at + length) of `view`. */
+  constructor(parent?: Shape, names: readonly string[] = [], at = 0, length = 0, view: DataView = VIEW) {
     this.parent = parent;
     this.names = names;
     this.fields = (parent?.fields ?? 0) + names.length;
     this.length = length;
     this.mask = length >= 4 ? -1 : (1 << (8 * length)) - 1;
-    this.head = VIEW.getInt32(at, true) & this.mask;
-    for (let i = 4; i < length; i += 4) this.words.push(VIEW.getInt32(at + Math.min(i, length - 4), true));
+    this.head = view.getInt32(at, true) & this.mask;
+    for (let i = 4; i < length; i += 4) this.words.push(view.getInt32(at + Math.min(i, length - 4), true));
   }
 
   /** Returns the shapes from the empty one to this one. If each adds one name, its index is its number of fields. */
@@ -64,12 +65,12 @@ export class Shape {
     return this.path().flatMap(({ names }) => names);
   }
 
-  /** Returns the successor whose names are stored at this offset of the row. */
-  successorAt(at: number): Shape | undefined {
-    const head = VIEW.getInt32(at, true);
+  /** Returns the successor whose names are stored at this offset of the view. */
+  successorAt(view: DataView, at: number): Shape | undefined {
+    const head = view.getInt32(at, true);
     let before: Shape | undefined;
     for (let shape = this.first; shape !== undefined; before = shape, shape = shape.next) {
-      if ((head & shape.mask) !== shape.head || !shape.#hasWordsAt(at)) continue;
+      if ((head & shape.mask) !== shape.head || !shape.#hasWordsAt(view, at)) continue;
       if (before !== undefined && before !== this.first) {
         before.next = shape.next;
         shape.next = this.first;
@@ -80,11 +81,11 @@ export class Shape {
     return undefined;
   }
 
-  #hasWordsAt(at: number): boolean {
+  #hasWordsAt(view: DataView, at: number): boolean {
     const { words, length } = this;
     const last = words.length - 1;
-    for (let i = 0; i < last; i++) if (VIEW.getInt32(at + 4 + 4 * i, true) !== words[i]) return false;
-    return last < 0 || VIEW.getInt32(at + length - 4, true) === words[last];
+    for (let i = 0; i < last; i++) if (view.getInt32(at + 4 + 4 * i, true) !== words[i]) return false;
+    return last < 0 || view.getInt32(at + length - 4, true) === words[last];
   }
 
   /** Adds a successor at the end, where a name that never returns is the next to be replaced. */

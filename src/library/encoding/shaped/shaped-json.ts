@@ -73,7 +73,7 @@ function readFields(start: number, from: Shape, values: unknown[], depth: number
   let shape = from;
   for (let at = start; !passEnd(at); at = CURSOR.at) {
     if (shape !== from && shape.trace !== undefined) return shape.trace(at, values, depth, FIELDS_MAX);
-    const next: Shape | undefined = shape.successorAt(at) ?? learnName(shape, at);
+    const next: Shape | undefined = shape.successorAt(VIEW, at) ?? learnName(shape, at);
     if (next === undefined) return undefined;
     CURSOR.names++;
     const value = readString(at + next.length, next, depth);

@@ -143,7 +143,7 @@ function readFields(start: number, from: Shape, values: unknown[], depth: number
   let shape = from;
   for (let at = start; !passEnd(at, shape.fields, count); at = CURSOR.at) {
     if (shape !== from && shape.trace !== undefined) return shape.trace(at, values, depth, count);
-    const next: Shape | undefined = shape.successorAt(at) ?? learnName(shape, at);
+    const next: Shape | undefined = shape.successorAt(VIEW, at) ?? learnName(shape, at);
     if (next === undefined) return undefined;
     CURSOR.names++;
     const value = readValue(at + next.length, next, depth);

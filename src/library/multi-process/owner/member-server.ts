@@ -306,8 +306,9 @@ export class MemberServer {
     const poller = new Poller(this.#db.parts.env.clock, { delayMs: REJOIN_POLL_MS, timeoutMs: REJOIN_MS });
     const areAllConnected = async (): Promise<boolean> =>
       (await this.#site.livingMembers()).length <= this.#members.size;
-    if (!(await poller.until(areAllConnected, (isDone) => isDone || this.#members.size === 0)))
-      return VERSIONS.member.oldest;
+    // An owner that has closed has no members, and need not wait.
+    const isComplete = await poller.until(areAllConnected, (isDone) => isDone || this.#members.size === 0);
+    if (!isComplete) return VERSIONS.member.oldest;
     return Math.min(this.versionMax, ...Array.from(this.#members.values(), ({ member }) => member.version));
   }
 

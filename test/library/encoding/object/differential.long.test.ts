@@ -1,4 +1,4 @@
-/** Compares `object` with `msgpack` on seeded random values. The depth sets their number, which is also the seed. */
+/** Compares `object` with `msgpack` on seeded random values. */
 
 import { deepStrictEqual } from 'node:assert';
 import { inspect } from 'node:util';
@@ -8,7 +8,7 @@ import { LostContentError } from '../../../../src/library/encoding/lost-content.
 import { decodeMsgpack, encodeMsgpack } from '../../../../src/library/encoding/msgpack.js';
 import { decodeObject } from '../../../../src/library/encoding/object/decode.js';
 import { encodeObject } from '../../../../src/library/encoding/object/encode.js';
-import { repetitions } from '../../../support/depth.js';
+import { repetitions, SEED } from '../../../support/depth.js';
 import { compileShapesOf } from './compiled.js';
 import { templateOf } from './random-values.js';
 
@@ -27,7 +27,10 @@ function outcomeOf(encode: typeof encodeObject, value: unknown, hasSchema: boole
 /** Returns the row, or undefined if both encodings refuse the value. */
 function compare(value: unknown, hasSchema: boolean): Buffer | undefined {
   const [row, packed] = [outcomeOf(encodeObject, value, hasSchema), outcomeOf(encodeMsgpack, value, hasSchema)];
-  if (typeof row === 'string' || typeof packed === 'string') return void deepStrictEqual(row, packed);
+  if (typeof row === 'string' || typeof packed === 'string') {
+    deepStrictEqual(row, packed);
+    return undefined;
+  }
   const read = decodeObject(Buffer.concat([Buffer.from('<'), row, Buffer.from('>')]), 1, row.length);
   const expected = decodeMsgpack(packed);
   deepStrictEqual(read, expected);
@@ -39,7 +42,7 @@ function compare(value: unknown, hasSchema: boolean): Buffer | undefined {
 }
 
 it('stores, returns and refuses the same as msgpack', { timeout: 0 }, () => {
-  const random = new Prng(VALUES);
+  const random = new Prng(SEED);
   const counts = { stored: 0, refused: 0 };
   for (let done = 0; done < VALUES; done += 20) {
     const template = templateOf(random);

@@ -1,16 +1,17 @@
-/** Feeds damaged rows to the decoder of `object`. The depth sets their number, which is also the seed. */
+/** Feeds seeded random rows with damaged bytes to the decoder of `object`. */
 
 import { deepStrictEqual, ok } from 'node:assert';
 import { inspect } from 'node:util';
 import { expect, it } from 'vitest';
 import { hasCode } from '../../../../src/base/errors.js';
+import { MIB } from '../../../../src/base/limits.js';
 import { Prng } from '../../../../src/base/prng.js';
 import { BYTE_ROWS } from '../../../../src/library/encoding/call-options.js';
 import { LostContentError } from '../../../../src/library/encoding/lost-content.js';
 import { encodeObject } from '../../../../src/library/encoding/object/encode.js';
 import { NULL } from '../../../../src/library/encoding/object/format.js';
 import { pick } from '../../../../src/tools/sim/pick.js';
-import { repetitions } from '../../../support/depth.js';
+import { repetitions, SEED } from '../../../support/depth.js';
 import { compileShapesOf } from './compiled.js';
 import { templateOf } from './random-values.js';
 
@@ -39,9 +40,13 @@ function damaged(random: Prng, row: Uint8Array): Uint8Array {
   return bytes;
 }
 
+/** The decoder reads the rows of a large source in place, and copies those of a small one. */
+const LARGE_SOURCE = Buffer.alloc(4 * MIB);
+
 /** Reads a row that lies between two copies of its neighbour, just after a read of that neighbour. */
 function readBeside(neighbour: Buffer, row: Uint8Array): unknown {
-  const source = Buffer.concat([neighbour, row, neighbour]);
+  let source = Buffer.concat([neighbour, row, neighbour]);
+  if (neighbour === NEIGHBOURS[0]) source = LARGE_SOURCE.fill(source, 0, source.length);
   FORMAT.valueFromPart(source, 0, neighbour.length, 'neighbour');
   try {
     return FORMAT.valueFromPart(source, neighbour.length, row.length, 'key');
@@ -61,7 +66,7 @@ function rowOf(template: () => unknown): Buffer {
 }
 
 it('damaged bytes give NOKV_ENCODING or a value, and never depend on another row', { timeout: 0 }, () => {
-  const random = new Prng(ROWS);
+  const random = new Prng(SEED);
   const counts = { read: 0, refused: 0 };
   for (let done = 0; done < ROWS; done += 10) {
     const template = templateOf(random);

@@ -116,6 +116,14 @@ describe('the decoder', () => {
     }
   });
 
+  it.each([100, 100_000])('reads a row at the very end of a source of %i bytes', (sourceBytes) => {
+    for (const value of [{}, [], { a: 1 }, ['a'], [Uint8Array.of(1)], listOf(16, () => 1)]) {
+      const row = encodeObject(value);
+      const source = Buffer.concat([Buffer.alloc(sourceBytes - row.length), row]);
+      expect(decodeObject(source, sourceBytes - row.length, row.length)).toStrictEqual(value);
+    }
+  });
+
   it('tells shapes with the same hash apart', async () => {
     const { decode } = await newDecoder();
     const row = Buffer.from(encodeObject({ abcdef: 1 }));

@@ -40,7 +40,7 @@ const UNUSUAL: readonly unknown[] = [
 ];
 /** Values that both encodings refuse. */
 const LOST: readonly unknown[] = [
-  ...[Date.now, Symbol('a'), Object(Symbol('a')), new Date(NaN), new Secret(), Promise.resolve(), new WeakMap()],
+  ...[() => 1, Symbol('a'), Object(Symbol('a')), new Date(NaN), new Secret(), Promise.resolve(), new WeakMap()],
   ...[new Blob(['a']), new Float16Array(1), '\uD83D', ['a\uD83D', '\uDE00b'], JSON.parse('{"__proto__":1}')],
   ...[{ '\uDC00': 1 }, { [`\uFEFF${'n'.repeat(70)}`]: 1 }],
 ];
