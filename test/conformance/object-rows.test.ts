@@ -74,7 +74,9 @@ describe.each(FORMS)('the encoding object in %s', (name) => {
     await expect(db.define('old', { valueEncoding: 'object' })).rejects.toThrow('other encodings');
   });
 
-  test('can be adopted', async ({ db }) => {
+  test('adopts its own rows, and refuses those of msgpack', async ({ db }) => {
+    await db.collection('packed').put('ada', ADA, { keyEncoding: 'utf8', valueEncoding: 'msgpack' });
+    await expect(db.define('packed', { ...OBJECTS, adopt: true })).rejects.toMatchObject({ code: 'NOKV_ENCODING' });
     await db.collection('users', OBJECTS).put('ada', ADA);
     expect(await (await db.define('users', { ...OBJECTS, adopt: true })).get('ada')).toStrictEqual(ADA);
   });

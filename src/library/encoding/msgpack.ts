@@ -56,7 +56,7 @@ const SHORT_TEXT_BYTES = 64;
 /** The one byte that MessagePack never uses as a type. msgpackr would decode it without an error. */
 const NEVER_USED = 0xc1;
 const RENAME = 'Rename the property, or use a Map';
-const [FIXMAP, MAP_16, MAP_32] = [0x80, 0xde, 0xdf];
+const [FIXMAP, FIXSTR, ARRAY_16, MAP_16, MAP_32] = [0x80, 0xa0, 0xdc, 0xde, 0xdf];
 
 /** The wrapper that represents a Map during encoding. */
 class PackedMap {
@@ -158,6 +158,10 @@ export function unpackMsgpack(bytes: Uint8Array, start: number, length: number):
   if (heapBytes !== undefined) checkMsgpackSize(plain, heapBytes);
   return packr.unpack(plain);
 }
+
+/** True for the first bytes of the short maps and arrays, and of those with a length of 16 or 32 bits. */
+export const isMapOrArray = (type: number): boolean =>
+  (type >= FIXMAP && type < FIXSTR) || (type >= ARRAY_16 && type <= MAP_32);
 
 /**
  * Maps each field of an encoded object to the bytes of its name and of its value, which refer to `bytes`.

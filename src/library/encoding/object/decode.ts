@@ -8,7 +8,7 @@
  */
 
 import { endangeredHeapBytes } from '../decoded-size.js';
-import { decodeMsgpack, unpackMsgpack } from '../msgpack.js';
+import { isMapOrArray, unpackMsgpack } from '../msgpack.js';
 import { TRACE_USES } from '../shaped/compiler.js';
 import type { Shape } from '../shaped/shape.js';
 import { closeRow, enterPiece, openRow, releaseRow, ROW } from './cursor.js';
@@ -47,7 +47,7 @@ const CODE = { isForbidden: false };
  * @throws Error if the bytes are malformed; RangeError if the value cannot fit into the heap
  */
 export function decodeObject(bytes: Uint8Array, start = 0, length = bytes.length): unknown {
-  if (length === 0 || bytes[start] !== MARK) return decodeMsgpack(bytes, start, length);
+  if (length === 0 || bytes[start] !== MARK) return decodeOther(bytes, start, length);
   OBJECT_COMPILER.countRow();
   try {
     openRow(bytes, start, length);
@@ -60,6 +60,16 @@ export function decodeObject(bytes: Uint8Array, start = 0, length = bytes.length
   } finally {
     releaseRow();
   }
+}
+
+/**
+ * The encoder never stores a map or an array of MessagePack as a whole value. Such a row belongs to the encoding
+ * `msgpack`, and if it were accepted, no `ifValue` would ever match it.
+ */
+function decodeOther(bytes: Uint8Array, start: number, length: number): unknown {
+  const type = length === 0 ? 0 : (bytes[start] as number);
+  if (isMapOrArray(type)) throw new Error('it looks like a value of the encoding msgpack');
+  return unpackMsgpack(bytes, start, length);
 }
 
 /** `depth` is the number of arrays and objects around the value. */

@@ -53,6 +53,11 @@ describe('the stored bytes', () => {
     expect(() => coderOf('object', 'keyEncoding')).toThrow('"object" is only for values');
   });
 
+  it.each([[{}], [[]], [ORDER], [listOf(16, Number)], [Object.fromEntries(listOf(16, (i) => [i, i]))]])(
+    'are never the MessagePack of the array or object %#',
+    (value) => expect(() => decodeObject(encodeMsgpack(value))).toThrow('encoding msgpack'),
+  );
+
   it.each([
     ['a name that would set the prototype', `c101 0e000000 09${hexOf(Buffer.from('__proto__'))} 02000000 c0 f0`],
     ['such a name in a dictionary', `c100 07000000 fc01000000 09 f0 12000000 ${hexOf(Buffer.from('__proto__'))}`],
