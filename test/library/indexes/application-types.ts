@@ -213,9 +213,9 @@ export async function mistakes(db: Db, either: Database): Promise<unknown> {
   });
   // @ts-expect-error Type '"done"' is not assignable
   await tickets.modify('a', (ticket) => ({ ...ticket, status: 'done' }));
-  // @ts-expect-error Type '"utf8"' is not assignable to type '"json" | "msgpack" | "ordered"
+  // @ts-expect-error Type '"utf8"' is not assignable to type '"json" | "msgpack" | "object" | "ordered"
   await db.define<number, Ticket>('a', { keyEncoding: 'utf8' });
-  // @ts-expect-error Type '"utf8"' is not assignable to type '"json" | "msgpack" | "ordered"
+  // @ts-expect-error Type '"utf8"' is not assignable to type '"json" | "msgpack" | "object" | "ordered"
   await db.define<number, typeof Ticket>('a', { schema: Ticket, keyEncoding: 'utf8' });
   // @ts-expect-error StandardSchema
   await db.define('a', { schema: { email: z.string() } });
