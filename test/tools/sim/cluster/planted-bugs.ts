@@ -98,7 +98,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a merge commits before every store has the rows of the source',
-    seed: 45,
+    seed: 48,
     faults: ['pd', 'cut', 'kill'],
     plant: countAllAsReady,
   },
@@ -115,13 +115,13 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'an entry is acknowledged before its sync',
-    seed: 37,
+    seed: 40,
     faults: ['power', 'cut'],
     plant: () => plantHastySyncs((hasEntries) => hasEntries),
   },
   {
     name: 'an entry is applied before the local log is synced',
-    seed: 51,
+    seed: 52,
     faults: ['power', 'slow'],
     plant: () =>
       all(
@@ -145,7 +145,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a read skips ReadIndex',
-    seed: 66,
+    seed: 75,
     faults: ['freeze'],
     plant: () => plantInCore('a read is answered without asking a quorum'),
   },
@@ -214,7 +214,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "a waiter is answered with another entry's result",
     faults: ['cut', 'freeze'],
-    seed: 231,
+    seed: 240,
     plant: () =>
       patch(
         Proposals.prototype,
