@@ -67,7 +67,7 @@ describe('the library', () => {
     expect(sources.filter((path) => /env\/s3\/|process-facts|index-host/.test(path))).toEqual([]);
     expect(packagesIn(sources)).toEqual([]);
     expect(files.filter((file) => file.startsWith(FOLDER)).length).toBeLessThanOrEqual(25);
-    expect(kibOf(files)).toBeLessThan(1850);
+    expect(kibOf(files)).toBeLessThan(1825);
     // The fallback to the package's own loader would add a dozen files.
     const ofPackages = files.filter((file) => file.includes('node_modules')).map((file) => basename(file));
     expect(ofPackages).toEqual(['package.json', 'fs-native-extensions.node']);
@@ -175,7 +175,7 @@ describe('the command line', () => {
     const { files, sources, threads } = loadedBy(`import('./bin/run.js')`, 'nokv', 'get', 'key', '--workdir', workdir);
     expect(sources.filter((path) => OPTIONAL.test(path))).toEqual([]);
     expect(sources.filter((path) => /valibot|jsonc-parser/.test(path))).toEqual([]);
-    expect([files.length < 35, kibOf(files) < 1800, threads]).toEqual([true, true, 0]);
+    expect([files.length < 35, kibOf(files) < 1735, threads]).toEqual([true, true, 0]);
   });
 
   it('starts a server with the code of backups, but without that of encryption', () => {
