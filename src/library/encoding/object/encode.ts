@@ -64,7 +64,8 @@ class ObjectEncoder {
 
   #writeNumber(value: number): void {
     const integer = value | 0;
-    if (integer !== value) this.row.float64(FLOAT_64, value);
+    // A computed NaN may have other bits than the constant.
+    if (integer !== value) this.row.float64(FLOAT_64, Number.isNaN(value) ? NaN : value);
     else if (integer >>> 0 < SHAPED - SMALL_INTEGER) this.row.tag(SMALL_INTEGER + integer);
     else if ((integer << 16) >> 16 === integer) this.row.int16(INT_16, integer);
     else this.row.int32(INT_32, integer);

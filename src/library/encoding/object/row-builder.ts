@@ -136,6 +136,7 @@ export class RowBuilder {
     const bytes = this.#bytes;
     const start = this.#shapesEnd;
     let at = start + SHAPE_HEAD_BYTES;
+    if (at > SHAPES_END_MAX) return false;
     let hash = FNV_BASIS;
     for (const name of names) {
       let { length } = name;
