@@ -2,6 +2,7 @@
 
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { Env } from '../../../src/base/env.js';
+import { PdConnection } from '../../../src/cluster/pd/link/pd-connection.js';
 import type { PdLink } from '../../../src/cluster/pd/link/pd-link.js';
 import { OwnRegion } from '../../../src/cluster/pd/own-region.js';
 import { PdService } from '../../../src/cluster/pd/pd-service.js';
@@ -98,6 +99,14 @@ describe('a client of PD', () => {
     bench.tamper = (report) => report;
     await bench.pd.pass(2000);
     expect(await resultsOfOne(bench)).toEqual(WITNESSED);
+  });
+
+  it('does not take a distant leader for silent because its witness is', async () => {
+    const bench = await start(5, 20_000);
+    bench.tamper = () => new Promise(() => undefined);
+    const markIfSilent = vi.spyOn(PdConnection.prototype, 'markIfSilent');
+    expect(await resultsOfOne(bench)).toEqual(REPEATED);
+    expect(markIfSilent.mock.results.map(({ value }) => value as boolean)).toEqual([false]);
   });
 
   it('keeps a caller out of a request whose witness has been asked, although the request has not left', async () => {

@@ -248,8 +248,11 @@ export class PdLink implements Pd, PdRequestHost {
     const onDoubt = (): void => {
       // A later attempt is under way if the leader was silent for too long.
       if (request.isSettled || request.attempts > 1) return;
-      if (this.#isClosed) this.#retry(request);
-      else this.#send(request);
+      if (this.#isClosed) return this.#retry(request);
+      const { connection, askedMs } = request;
+      this.#send(request);
+      // The timer for silence still runs from the first attempt, which this leader has answered.
+      if (request.connection === connection) request.askedMs = askedMs;
     };
     request.witness?.check(claim, onConfirmed, onDoubt);
   }
