@@ -28,7 +28,8 @@ export const encodingFlags = inGroup(GROUP, {
   })(),
   'value-encoding': option({
     description:
-      'value encoding of the application; json, msgpack, object and ordered values are written as JSON (default: as recorded or defined, or bytes)',
+      'value encoding of the application; json, msgpack, object and ordered values are written as JSON ' +
+      '(default: as recorded or defined, or bytes)',
     env: 'NOKV_VALUE_ENCODING',
     options: ENCODINGS['value-encoding'],
   })(),
