@@ -84,6 +84,7 @@ function watchFs(fs, watch) {
   return {
     readFile: (path) => fs.readFile(path),
     stat: (path) => fs.stat(path),
+    lstat: (path) => fs.lstat(path),
     list: (path) => fs.list(path),
     makeDirectory: (path) => around(() => fs.makeDirectory(path)),
     removeDirectory: (path) => around(() => fs.removeDirectory(path)),
