@@ -57,7 +57,8 @@ export async function checkSharedHistory(parent: string, oldBuild: string): Prom
   const workdir = join(home, 'db');
   let token: string | undefined;
   for (const [stage, build] of [oldBuild, THIS_BUILD, oldBuild, THIS_BUILD].entries()) {
-    await using db = await embeddedOf(build).open(workdir, TEXT);
+    // Without `multiProcess`, this build would write a WAL that the old release refuses.
+    await using db = await embeddedOf(build).open(workdir, { ...TEXT, multiProcess: stage === 1 });
     token ??= await beginHistory(db);
     await checkHistory(db, token, stage);
     await writeHistory(build, db, home, stage);

@@ -55,6 +55,19 @@ export async function restore(build: string, target: string): Promise<[Output<un
   return [await startNokvOf(build, 'backup', 'restore', ...flags).ended, to];
 }
 
+/** The old release must refuse the WAL of this build, until the manual's steps for going back have replaced it. */
+async function goBack(oldBuild: string, workdir: string): Promise<void> {
+  const outcome = await embeddedOf(oldBuild)
+    .open(workdir, TEXT)
+    .then(
+      (db) => db.close().then(() => 'opened'),
+      (error: unknown) => (error as Library.NokvError).code,
+    );
+  checkEqual(outcome, 'NOKV_FORMAT', 'the open of an upgraded workdir by the old release');
+  await using db = await embeddedOf(THIS_BUILD).open(workdir, { ...TEXT, multiProcess: true });
+  await db.flush();
+}
+
 /**
  * The old release, this build and the old release again open one workdir and follow it into one target. Each restores
  * the other's log.
@@ -81,6 +94,7 @@ export async function checkEmbedded({ run }: Testbed, oldBuild: string): Promise
       );
     }
     dataOf(await nokv('backup', 'verify', '--from', target));
+    if (build === THIS_BUILD) await goBack(oldBuild, workdir);
   }
   check(await hasStages(workdir, stages, indexed), () => 'the old workdir lacks the latest rows');
   rmSync(home, { recursive: true });
