@@ -32,10 +32,17 @@ const ROUNDS_MAX = 2000;
 const userOf = (i: number): string => `aftermath/${String(i).padStart(3, '0')}`;
 const fileOf = (i: number): string => `${userOf((i * USERS) / FILES)}/file`;
 
+/** Ends a sleep in the next turn. A write slowdown would otherwise wait forever, because only the check moves time. */
+class SleeplessClock extends SimClock {
+  override sleep(): Promise<void> {
+    return this.nextTurn();
+  }
+}
+
 /** @throws (rejects) Violation */
 export async function checkAftermath(disk: MemFs, workdir: string, options: OpenOptions, random: Prng): Promise<void> {
   disk.syncMode = 'microtask';
-  const clock = new SimClock();
+  const clock = new SleeplessClock();
   // The change history keeps values too, for as long as its own options say.
   const settings = { ...options, changeHistoryMs: 0 };
   const open = (): Promise<Db> =>
