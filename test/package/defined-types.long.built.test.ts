@@ -37,6 +37,10 @@ import type * as entry from '${entry}';
 declare function membersOf<T>(): { [P in keyof T]: T[P] };
 ${types.map((type, i) => `export const members${i} = <K, V>() => membersOf<entry.${type}>();`).join('\n')}`;
 
+/** Sorts the unions of string literals in a message, because each compiler has an order of its own. */
+const sortUnions = (text: string): string =>
+  text.replace(/"\w+"(?: \| "\w+")+/g, (union) => union.split(' | ').sort().join(' | '));
+
 const project = new Project();
 for (const name of ['zod', 'valibot', 'arktype']) {
   symlinkSync(join(ROOT, 'node_modules', name), join(project.path, 'node_modules', name), 'junction');
@@ -64,9 +68,11 @@ it.each(['typescript7', ...(IS_FULL ? ['typescript54', 'typescript'] : [])])(
   '%s refuses only the mistakes, and explains each',
   (compiler) => {
     const { stdout } = project.node(join(ROOT, 'node_modules', compiler, 'bin/tsc'), '--pretty', 'false');
-    const messages = stdout.trim().split(/\n(?=\S)/);
+    const messages = sortUnions(stdout)
+      .trim()
+      .split(/\n(?=\S)/);
     const expected = APPLICATION.split('\n').flatMap((line) => line.split(DIRECTIVE).slice(1));
-    expect(messages).toEqual(expected.map((text): unknown => expect.stringContaining(text)));
+    expect(messages).toEqual(expected.map((text): unknown => expect.stringContaining(sortUnions(text))));
     // The usual results have exported names, so an application's declarations do not depend on our helper types.
     expect(readFileSync(join(project.path, 'out/application.d.mts'), 'utf8')).not.toContain('.Internal.');
   },
