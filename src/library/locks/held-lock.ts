@@ -89,7 +89,8 @@ export class HeldLock<Txn> implements Lock<Txn> {
           try {
             return await host.store.strayWrites.run(reads, fn, transaction);
           } finally {
-            if (reads.enclosing !== undefined) await checked;
+            // A refused write wins over a lost lock, because only that error is reported by the enclosing transaction.
+            if (reads.enclosing !== undefined) await (reads.refusal === undefined ? checked : checked.catch(() => 0));
           }
         },
         { ...options, isolation: 'serializable' },
