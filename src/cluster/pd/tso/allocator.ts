@@ -37,7 +37,10 @@ export interface AllocatorHost {
   readonly servesWithoutReports: boolean;
 }
 
-/** Who asks a quorum whether the leader still leads. A caller does so through a witness (link/witness.ts). */
+/**
+ * The side that confirms the leadership of PD before timestamps are used. The leader confirms it with ReadIndex, and
+ * the calling store by asking a second member for its term (link/witness.ts).
+ */
 export type Confirmer = 'leader' | 'caller';
 
 interface Waiter extends TimestampDemand {
