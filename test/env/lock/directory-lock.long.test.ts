@@ -6,7 +6,16 @@
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, readFileSync, readdirSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  readdirSync,
+  statSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
@@ -196,7 +205,10 @@ describe('takeLockFile', () => {
     const lock = takeLockFile(path, 'db', lockSite());
     const record = JSON.parse(readFileSync(path, 'utf8')) as Record<string, unknown>;
     lock.release();
-    writeFileSync(path, JSON.stringify({ ...record, kernelLock: false, ...change }));
+    // The new file may get another inode, and a record with the wrong one counts as a copy, whose holder is dead.
+    writeFileSync(path, '');
+    const inode = String(statSync(path, { bigint: true }).ino);
+    writeFileSync(path, JSON.stringify({ ...record, inode, kernelLock: false, ...change }));
     return path;
   }
 
