@@ -8,16 +8,21 @@
  * Each data set is about twice as large as the cache, and lmdb's memory map has no limit. The rows are loaded in
  * scattered order and compacted, and 2 % of them are written again. Each engine has a process of its own, and the
  * engines take turns at the same operations. A figure is the median CPU time of all threads, in microseconds per row. A
- * ratio is the median of lmdb's time divided by NoKV's, with the faster of lmdb's JSON and default encodings, so NoKV
- * is faster above 1. "lmdb shared" and rocksdb-js use msgpackr's shared structures.
+ * ratio is the median of lmdb's time divided by NoKV's, with the fastest of lmdb's encodings, so NoKV is faster above
+ * 1. "lmdb shared" and rocksdb-js use msgpackr's shared structures.
  *
- * An engine whose name ends in "cached" has the same data and a cache of four times the size, which holds all rows.
- * Before the reads are measured, every engine reads each row once.
+ * "NoKV defined" is a defined collection with its defaults, and the other engines of NoKV use the root with the named
+ * encoding. An engine whose name ends in "cached" has the same data and a cache of four times the size, which holds
+ * all rows. Before the reads are measured, every engine reads each row once.
  *
  * The writes follow the reads and replace random rows. Every engine hands a write to the operating system before it
  * reports success, and none waits for the disk. lmdb uses its synchronous calls, which take less CPU time than its
  * asynchronous ones. The figures of NoKV, classic-level and RocksDB include the time to flush a row to a table, but not
  * the compactions that a longer run would cause.
+ *
+ * With --durable, every put of every engine waits for the disk, as NoKV's do by default. The workloads "put N" then
+ * replace "put" and "batch". Their figure is the time on the clock divided by the puts, and includes no flush. The
+ * temporary directory must be on a real disk.
  *
  *   logins     flat objects of about 160 bytes
  *   orders     nested objects of 350 to 2,000 bytes, with optional fields, and some text that is escaped or not ASCII
@@ -28,6 +33,7 @@
  *   scan       all rows in key order
  *   put        one row per call, and each call is awaited
  *   batch      100 rows per atomic call, and each call is awaited
+ *   put N      1, 8 or 64 writers, each of which awaits one put after another
  *
  *   --data LIST             logins, orders, or the path of a file with one JSON object per line; default logins,orders
  *   --better-sqlite3 PATH   the directory of that package, which is left out by default because it may need a compiler
@@ -35,6 +41,7 @@
  *   --baseline PATH         another built checkout of NoKV, which then takes part too
  *   --engines LIST          default all
  *   --workloads LIST        default all; they always run in the order above
+ *   --durable               syncs every put
  *   --cache-mb N            default 16
  *   --rounds N              default 7
  *   --json                  prints each table as one line of JSON
@@ -51,11 +58,13 @@ import { mustBeBuilt, rocksDbJsOf } from '../lib/ycsb.mjs';
 import { ENGINES } from './app-reads/engines.mjs';
 
 /** The unmeasured rounds of each workload, which fill the caches and compile the code. */
-const WARM_ROUNDS = { hot: 8, uniform: 3, page: 3, scan: 1, put: 5, batch: 3 };
+const WARM_ROUNDS = { hot: 8, uniform: 3, page: 3, scan: 1, put: 5, batch: 3, 'put 1': 3, 'put 8': 3, 'put 64': 3 };
+const READS = ['hot', 'uniform', 'page', 'scan'];
 const WRITES = ['put', 'batch'];
+const SYNCED_WRITES = ['put 1', 'put 8', 'put 64'];
 /** These packages take part only if the flag of the same name gives their directory. */
 const OPTIONAL = ['better-sqlite3', 'rocksdb-js'];
-const RIVALS = ['lmdb json', 'lmdb default'];
+const RIVALS = ['lmdb json', 'lmdb default', 'lmdb shared'];
 
 const flags = flagsOf(import.meta.url, {
   data: { type: 'string', default: 'logins,orders' },
@@ -64,6 +73,7 @@ const flags = flagsOf(import.meta.url, {
   baseline: { type: 'string' },
   engines: { type: 'string' },
   workloads: { type: 'string' },
+  durable: { type: 'boolean', default: false },
   'cache-mb': { type: 'string', default: '16' },
   rounds: { type: 'string', default: '7' },
   json: { type: 'boolean', default: false },
@@ -81,7 +91,7 @@ const settings = orUsage(import.meta.url, () => {
   if (!dataSets.every((name) => ['logins', 'orders'].includes(name) || existsSync(name))) {
     throw new RangeError('--data takes logins, orders, or the path of a file');
   }
-  const all = Object.keys(WARM_ROUNDS);
+  const all = [...READS, ...(flags.durable ? SYNCED_WRITES : WRITES)];
   const chosen = namesOf(flags, 'workloads', all);
   const workloads = all.filter((name) => chosen.includes(name));
   mustBeBuilt(ROOT);
@@ -94,6 +104,7 @@ const settings = orUsage(import.meta.url, () => {
     cacheMib,
     rounds,
     rocksDbJs,
+    durable: flags.durable,
     sqlite: resolve(sqlite ?? '.'),
   };
 });
@@ -153,7 +164,7 @@ async function compare(data, base) {
       await killAll([writer]);
       table[contender.name] = { 'disk MB': diskBytesOf(given.directory) / 1e6 };
       processes.set(contender.name, await start(given));
-      if (settings.workloads.every((name) => WRITES.includes(name))) continue;
+      if (!settings.workloads.some((name) => READS.includes(name))) continue;
       for (const workload of ['short pages', 'every row']) {
         await ask(processes.get(contender.name), { workload, round: 0 });
       }
@@ -163,7 +174,8 @@ async function compare(data, base) {
       if (WRITES.includes(workload)) flushTimes ??= await measureFlushes(processes);
       addFigures(table, workload, await measure(processes, workload, flushTimes));
     }
-    printTable(`${data}, durability os: microseconds of CPU per row`, table, flags.json);
+    const unit = flags.durable ? 'synced: microseconds per row' : 'durability os: microseconds of CPU per row';
+    printTable(`${data}, ${unit}`, table, flags.json);
   } finally {
     await killAll(children);
     for (const name of readdirSync(base)) rmSync(join(base, name), { recursive: true });

@@ -33,14 +33,16 @@ export async function takeTurns(processes, workload, warmRounds, rounds) {
 }
 
 /**
- * Measures a round for `takeTurns`. Returns the CPU time per row, and a sum over the rows on which all engines must
- * agree.
+ * Measures a round for `takeTurns`. Returns the CPU time per row, or with `isElapsed` the time on the clock, and a sum
+ * over the rows on which all engines must agree.
  */
-export async function measure({ run, rows, readBack }) {
+export async function measure({ run, rows, readBack, isElapsed }) {
+  const startMs = performance.now();
   const before = process.cpuUsage();
   const sum = await run();
   const { user, system } = process.cpuUsage(before);
-  return { sum: readBack?.() ?? sum, us: (user + system) / rows };
+  const us = isElapsed ? 1000 * (performance.now() - startMs) : user + system;
+  return { sum: readBack?.() ?? sum, us: us / rows };
 }
 
 /** Kills the processes that still run, and waits for their end. */

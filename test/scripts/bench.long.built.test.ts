@@ -83,6 +83,13 @@ describe.runIf(IS_FULL)('the benchmarks', DRIVER_TIMEOUT, () => {
     expect(Object.keys(rows['classic-level'] ?? {})).toEqual(['disk MB', 'scan', 'put']);
   });
 
+  it('bench:app-reads --durable measures concurrent writers in place of puts and batches', async () => {
+    const engines = ['--engines', 'NoKV defined,lmdb shared'];
+    const [rows = {}] = await tablesOf('app-reads --data orders --cache-mb 1 --durable', ...engines);
+    const workloads = ['hot', 'uniform', 'page', 'scan', 'put 1', 'put 8', 'put 64'];
+    expect(Object.keys(rows['lmdb / NoKV defined'] ?? {})).toEqual(workloads);
+  });
+
   it('bench:indexes measures lookups, pages and both kinds of put', async () => {
     const [rows = {}] = await tablesOf('indexes --rows 200');
     const workloads = ['lookup', 'page', 'put', 'put 64', 'plain put', 'plain put 64'];

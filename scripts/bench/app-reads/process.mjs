@@ -14,6 +14,8 @@ const WRITTEN_ROWS_PER_TURN = 200;
  * rows.
  */
 const WRITTEN_ROWS_MIN = 500;
+/** The synced puts of a lone writer in one round. More writers make more, because they can share syncs. */
+const SYNCED_ROWS = 700;
 const FLUSHES = 6;
 /** A full scan is measured in this many consecutive parts. */
 const SCAN_PARTS = 7;
@@ -96,6 +98,23 @@ function writes(random, share, rowsPerCall, call) {
   return { run, rows: calls.length * rowsPerCall, readBack };
 }
 
+/**
+ * Lets several writers await one put after another. The stride is a prime, so no two puts of a round replace the same
+ * row.
+ */
+function concurrentPuts(random, writers) {
+  const first = below(random, count);
+  const length = Math.min(count, Math.ceil(SYNCED_ROWS * Math.sqrt(writers)));
+  const puts = Array.from({ length }, (_, i) => [keyOf((first + i * 49_979_687) % count), rowOf(below(random, count))]);
+  const left = puts.values();
+  const writer = async () => {
+    for (const [key, value] of left) await db.put(key, value);
+  };
+  const run = () => Promise.all(Array.from({ length: writers }, writer));
+  const readBack = () => puts.reduce((sum, [key]) => sum + weigh(db.get(key)), 0);
+  return { run, rows: length, readBack, isElapsed: true };
+}
+
 const WORKLOADS = {
   // V8 optimizes the code that opens a scan only after thousands of calls.
   'short pages': (random) => pagesOf(random, 8000, () => 3),
@@ -107,6 +126,9 @@ const WORKLOADS = {
   scan: (_, round) => ranges([[(round % SCAN_PARTS) * partRows, partRows]]),
   put: (random) => writes(random, 1 / 80, 1, (rows) => db.put(rows[0][0], rows[0][1])),
   batch: (random) => writes(random, 1 / 50, BATCH_ROWS, db.write),
+  'put 1': (random) => concurrentPuts(random, 1),
+  'put 8': (random) => concurrentPuts(random, 8),
+  'put 64': (random) => concurrentPuts(random, 64),
 };
 
 /**
