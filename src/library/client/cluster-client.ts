@@ -159,6 +159,11 @@ export class ClusterClient {
     return entryOf((await this.#reader.read(GET_ENTRY, [key], options))[0]);
   }
 
+  /** Like `getMany`, but with the version and the expiry time of each row. @internal */
+  async getEntries(keys: readonly Key[], options: ClusterReadOptions = {}): Promise<(RowEntry | undefined)[]> {
+    return (await this.#reader.read(GET_ENTRY, checkKeys(keys), options)).map((found) => entryOf(found));
+  }
+
   /**
    * Returns the values of several keys from one snapshot, in the order of the keys. An absent key gives undefined.
    * @throws (rejects) the errors of `get`

@@ -17,6 +17,13 @@ import { numbersIn } from '../json-lines/json-text.js';
 
 const ISO_TIME = /^[+-]?\d{4,6}-\d\d-\d\d(T\d\d:\d\d(:\d\d(\.\d{1,3})?)?(Z|[+-]\d\d:\d\d))?$/;
 const NUMBER_NAMES: readonly unknown[] = ['NaN', 'Infinity', '-Infinity', '-0'];
+/** The name of every tag begins with this character, which JSON may also write as an escape. */
+const DOLLAR_SIGN = /\$|\\u0024/;
+/**
+ * Matches each number that has an exponent or more than 15 characters, and some strings. A double holds the digits of
+ * every other number.
+ */
+const LONG_NUMBER = /(?:^|[:,[])\s*-?(?:[\d.]{16}|[\d.]{1,15}e)/i;
 /** The number of characters of a number that an error shows. */
 const SHOWN_DIGITS = 40;
 /** The limit of `toPrecision`. */
@@ -73,7 +80,8 @@ export function formatTaggedJson(value: unknown): string {
 
 /** @throws Error with a clause that says what is wrong with the text */
 export function parseTaggedJson(json: string): unknown {
-  return untagged(parseExactJson(json));
+  const value = parseExactJson(json);
+  return DOLLAR_SIGN.test(json) ? untagged(value) : value;
 }
 
 /** Like JSON.parse, but its error never quotes the text, which may be a secret. @throws TypeError */
@@ -88,6 +96,7 @@ export function parseJson(json: string): unknown {
 /** Like `parseJson`, but refuses a number whose digits a double cannot hold. @throws RangeError */
 export function parseExactJson(json: string): unknown {
   const value = parseJson(json);
+  if (!LONG_NUMBER.test(json)) return value;
   for (const [text] of numbersIn(json)) {
     if (fitsDouble(text)) continue;
     throw new RangeError(
@@ -104,8 +113,9 @@ export function parseExactJson(json: string): unknown {
 function fitsDouble(text: string): boolean {
   const number = Number(text);
   if (!Number.isFinite(number)) return false;
-  const [shortest, digits] = [String(number), digitsOf(text)];
+  const shortest = String(number);
   if (shortest === text) return true;
+  const digits = digitsOf(text);
   if (number === 0) return digits === '';
   const significant = (all: string): string | undefined => /^\d*[1-9]/.exec(all)?.[0];
   if (significant(digits) === significant(digitsOf(shortest))) return true;

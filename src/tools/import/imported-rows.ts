@@ -72,15 +72,16 @@ export class ImportedRows {
     if (lines.length === 0) return;
     this.#lines = [];
     const keys = lines.filter(({ row }) => row.isRedis !== true).map(({ row }) => fieldBytes(row.key));
-    const values = await notes.valuesOf(keys, this.#columnFamily);
-    const [ofEmptyKey] = keys.length < lines.length ? await notes.valuesOf([REDIS_EMPTY_KEY], notes.columnFamily) : [];
+    const stored = await notes.rowsOf(keys, this.#columnFamily);
+    const [ofEmptyKey] = keys.length < lines.length ? await notes.rowsOf([REDIS_EMPTY_KEY], notes.columnFamily) : [];
     const expiredMs = this.#nowMs() + CLOCK_SKEW_MS;
     let next = 0;
     for (const { row, line, isWritten } of lines) {
-      const found = row.isRedis === true ? ofEmptyKey : values[next++];
+      const found = row.isRedis === true ? ofEmptyKey : stored[next++];
       this.supersede(row);
       if (!isWritten || (row.expiresAt > 0 && row.expiresAt <= expiredMs)) continue;
-      if (found === undefined || !this.#isImported(found, fieldBytes(row.value))) this.#suspect(nameOf(row), line);
+      const isImported = found !== undefined && this.#isImported(found.value, fieldBytes(row.value));
+      if (!isImported) this.#suspect(nameOf(row), line);
     }
   }
 

@@ -21,7 +21,7 @@ import { formatTaggedJson } from '../decoded-rows/tagged-json.js';
 import type { Allowance } from '../json-lines/import-format.js';
 import { fieldBytes, shown } from '../json-lines/row-line.js';
 import type { FieldChange, RowMerger } from '../merge/row-merger.js';
-import type { RowStore } from '../row-store/row-store.js';
+import type { FoundRow, RowStore } from '../row-store/row-store.js';
 import { BAD_LINE_FIX, type CheckedRow, type LineRefusal, type Objection } from './import-check.js';
 import { shownKey } from './import-input.js';
 import type { SeenKeys } from './seen-keys.js';
@@ -86,27 +86,27 @@ export class RowCheck {
     // Values may be large, so the first reads are small.
     for (let [from, count] = [0, 1]; from < rows.length;) {
       const some = rows.slice(from, (from += count));
-      const values = await this.#read(some.map(({ key }) => key));
-      if (values === undefined && !isReplacing) return { line: some[0]?.line ?? 0, ...UNREADABLE };
-      const twin = values && comparesCase ? await this.#firstTwin(some, values, seen) : undefined;
-      const expiring = values && (await this.#firstLostExpiry(some, values));
+      const stored = await this.#read(some.map(({ key }) => key));
+      if (stored === undefined && !isReplacing) return { line: some[0]?.line ?? 0, ...UNREADABLE };
+      const twin = stored && comparesCase ? await this.#firstTwin(some, stored, seen) : undefined;
+      const expiring = stored && this.#firstLostExpiry(some, stored);
       for (const [i, row] of some.entries()) {
         if (row.line === twin?.line) return twin;
         let verdict: Verdict;
-        while ((verdict = this.#judgeRow(row, values?.[i])) === UNSURE) await this.#shape.readMore();
+        while ((verdict = this.#judgeRow(row, stored?.[i]?.value)) === UNSURE) await this.#shape.readMore();
         if (verdict !== undefined) return { line: row.line, ...verdict };
         if (row.line === expiring?.line) return expiring;
       }
-      const bytes = (values ?? []).reduce((sum, value) => sum + (value?.length ?? 0), 0);
+      const bytes = (stored ?? []).reduce((sum, row) => sum + (row?.value.length ?? 0), 0);
       count = bytes < READ_BYTES ? Math.min(2 * count, READ_KEYS_MAX) : Math.ceil(count / 2);
     }
     return undefined;
   }
 
   /** Resolves to undefined if the role may not read the rows. */
-  async #read(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[] | undefined> {
+  async #read(keys: readonly Uint8Array[]): Promise<(FoundRow | undefined)[] | undefined> {
     try {
-      return await this.#store.notes?.valuesOf(keys, this.#rules.flags['column-family'] ?? 'default');
+      return await this.#store.notes?.rowsOf(keys, this.#rules.flags['column-family'] ?? 'default');
     } catch (error) {
       if (hasCode(error, 'NOKV_DENIED')) return undefined;
       throw error;
@@ -408,16 +408,10 @@ export class RowCheck {
   }
 
   /** Finds the first line that would make an expiring row permanent without saying so. */
-  async #firstLostExpiry(
-    rows: readonly CheckedRow[],
-    values: readonly (Uint8Array | undefined)[],
-  ): Promise<LineRefusal | undefined> {
+  #firstLostExpiry(rows: readonly CheckedRow[], stored: readonly (FoundRow | undefined)[]): LineRefusal | undefined {
     const { merger, isReplacing, flags } = this.#rules;
     if (merger !== undefined || isReplacing) return undefined;
-    const replacing = rows.filter((row, i) => !row.hasExpiry && values[i] !== undefined);
-    const keys = replacing.map(({ key }) => key);
-    const expiries = (await this.#store.notes?.expiriesOf(keys, flags['column-family'] ?? 'default')) ?? [];
-    const row = replacing[expiries.findIndex((expiresAt) => expiresAt > 0)];
+    const row = rows.find(({ hasExpiry }, i) => !hasExpiry && (stored[i]?.expiresAt ?? 0) > 0);
     if (row === undefined) return undefined;
     const keep = flags.collection === undefined ? 'Add expires_at to the line' : 'Give --merge';
     return {
@@ -430,16 +424,16 @@ export class RowCheck {
   /** Finds the first new key that is stored in lower or upper case, unless the source has that spelling too. */
   async #firstTwin(
     rows: readonly CheckedRow[],
-    values: readonly (Uint8Array | undefined)[],
+    found: readonly (FoundRow | undefined)[],
     seen: SeenKeys,
   ): Promise<LineRefusal | undefined> {
     const twins = rows.flatMap((row, i) =>
-      (values[i] === undefined ? this.#otherCases(row.key) : [])
+      (found[i] === undefined ? this.#otherCases(row.key) : [])
         .filter((key) => !seen.has(key))
         .map((key) => ({ row, key })),
     );
-    const found = twins.length === 0 ? [] : await this.#read(twins.map(({ key }) => key));
-    const twin = twins.find((_, i) => found?.[i] !== undefined);
+    const foundTwins = twins.length === 0 ? [] : await this.#read(twins.map(({ key }) => key));
+    const twin = twins.find((_, i) => foundTwins?.[i] !== undefined);
     if (twin === undefined) return undefined;
     const [given, stored] = [twin.row.key, twin.key].map((key) => shownKey(this.#rules.codec, key));
     return {

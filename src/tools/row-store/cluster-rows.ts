@@ -35,9 +35,7 @@ export class ClusterRows implements RowStore {
         const found = await client.getMany(keys, { columnFamily: REPLICATED_SYSTEM_FAMILY });
         return found.filter((value) => value !== undefined);
       },
-      valuesOf: (keys, columnFamily) => client.getMany(keys, { columnFamily }),
-      expiriesOf: (keys, columnFamily) =>
-        Promise.all(keys.map(async (key) => (await client.getEntry(key, { columnFamily }))?.expiresAt ?? 0)),
+      rowsOf: (keys, columnFamily) => client.getEntries(keys, { columnFamily }),
       // There is nothing to flush, because an acknowledged write is already synced.
       flush: () => Promise.resolve(),
     };

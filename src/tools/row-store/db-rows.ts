@@ -34,9 +34,7 @@ export class DbRows implements RowStore {
         const found = db.getMany(keys, { columnFamily: SYSTEM_FAMILY });
         return Promise.resolve(found.filter((value) => value !== undefined));
       },
-      valuesOf: (keys, columnFamily) => Promise.resolve(db.getMany(keys, { columnFamily })),
-      expiriesOf: (keys, columnFamily) =>
-        Promise.all(keys.map(async (key) => (await this.get(key, { columnFamily }))?.expiresAt ?? 0)),
+      rowsOf: (keys, columnFamily) => Promise.all(keys.map((key) => this.get(key, { columnFamily }))),
       flush: () => db.flush(),
     };
   }

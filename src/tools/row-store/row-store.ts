@@ -69,6 +69,8 @@ export interface RowSnapshot extends Pick<RowStore, 'get' | 'scan' | 'close'> {
   readonly notes?: Pick<ImportNotes, 'columnFamily'>;
 }
 
+export type FoundRow = Pick<StoredRow, 'value' | 'expiresAt'>;
+
 /** Hidden rows that record the progress of imports. */
 export interface ImportNotes {
   /** The column family of these rows. A batch can write to it together with the imported data. */
@@ -77,10 +79,8 @@ export interface ImportNotes {
   readonly run: number;
   /** Returns the values of those keys that exist. */
   read(keys: readonly string[]): Promise<Uint8Array[]>;
-  /** Returns the current values of imported rows, in the order of their keys. */
-  valuesOf(keys: readonly Uint8Array[], columnFamily: FamilyName): Promise<(Uint8Array | undefined)[]>;
-  /** Returns the expiry times of rows, in the order of their keys. A row that is permanent or absent has 0. */
-  expiriesOf(keys: readonly Uint8Array[], columnFamily: FamilyName): Promise<number[]>;
+  /** Returns the current state of imported rows, in the order of their keys. */
+  rowsOf(keys: readonly Uint8Array[], columnFamily: FamilyName): Promise<(FoundRow | undefined)[]>;
   /** Flushes the imported data, so that the next open does not have to replay it from the WAL. */
   flush(): Promise<void>;
 }

@@ -49,11 +49,20 @@ it.each([
   '12345678901234567.89',
   '1e999',
   '1e-999',
+  ' -1E400',
+  '{"a" :\n\t-9007199254740993}',
+  '["\\\\",0, 1.0e-400]',
+  '["\\"",{"\\u0024bigint":1}]',
 ])('refuses %s', (json) => expect(() => parseTaggedJson(json)).toThrow(/must be|cannot hold/));
 
 it('accepts a number in its shortest form, and with more digits that are correct', () => {
   const json = `[0.10000000000000001,1152921504606846976,${2 ** 60},${2 ** -44},5e-324,0.0e5,4.50000000000000000000]`;
   expect(parseTaggedJson(json)).toEqual([0.1, 2 ** 60, 2 ** 60, 2 ** -44, 5e-324, 0, 4.5]);
+});
+
+it('takes no text within a string for a number', () => {
+  const texts = [':1e999', '",1e999', '\\', '\\",9007199254740993'];
+  expect(parseTaggedJson(JSON.stringify(texts))).toEqual(texts);
 });
 
 it('reads a bare argument as a string, and escapes JSON for a terminal', () => {

@@ -18,9 +18,10 @@ class MapStore {
     columnFamily: 'lock' as const,
     run: 0,
     read: async (keys: readonly string[]) => keys.flatMap((key) => this.#notes.get(key) ?? []),
-    valuesOf: async (keys: readonly Uint8Array[]) =>
-      keys.map((key) => this.rows.get(Buffer.from(key).toString('latin1'))),
-    expiriesOf: async (keys: readonly Uint8Array[]) => keys.map(() => 0),
+    rowsOf: async (keys: readonly Uint8Array[]) =>
+      keys
+        .map((key) => this.rows.get(Buffer.from(key).toString('latin1')))
+        .map((value) => value && { value, expiresAt: 0 }),
     flush: async () => {},
   };
   largestBatch = 0;
