@@ -15,7 +15,7 @@ import { isExpected, isNokvError, retryOn } from '../../retry.js';
 import { Violation } from '../../violation.js';
 
 const NAME = 'scratch';
-const VALUE_ENCODINGS = ['json', 'msgpack'] as const;
+const VALUE_ENCODINGS = ['json', 'msgpack', 'object'] as const;
 
 const hasOtherEncodings = (error: unknown): boolean => isNokvError(error) && 'valueEncoding' in error.details;
 
