@@ -109,7 +109,7 @@ export function testAtomicOperations(test: Test): void {
     for (const key of 'ahpz') expect(await db.getEntry(key)).toMatchObject({ value: 3, expiresAt: 0 });
   });
 
-  test('refuses an expiry time in seconds, and accepts other times of the past', async ({ db }) => {
+  test('refuses an expiry time in seconds or as a duration, and accepts other times of the past', async ({ db }) => {
     const expiry = { expiresAt: 1_800_000_000 };
     await db.put('a', 1);
     const writes: (() => Promise<unknown>)[] = [
@@ -122,6 +122,9 @@ export function testAtomicOperations(test: Test): void {
       () => db.update((txn) => txn.add('a', 1, expiry)),
     ];
     for (const write of writes) await expect(write()).rejects.toThrow('is a time in seconds');
+    for (const expiresAt of [1000, 3_600_000, 999_999_999]) {
+      await expect(db.put('a', 2, { expiresAt })).rejects.toThrow('pass a duration as ttlMs');
+    }
     expect(await db.get('a')).toBe(1);
     for (const expiresAt of [1, Date.UTC(2000, 0, 1)]) await db.put('a', 2, { expiresAt });
     expect(await db.get('a')).toBeUndefined();

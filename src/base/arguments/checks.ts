@@ -123,10 +123,15 @@ export function expiryOf(options: { readonly ttlMs?: number; readonly expiresAt?
   if (Number.isInteger(at) && at > Number.MAX_SAFE_INTEGER) {
     throw rangeError('Cannot put: expiresAt, or the current time plus ttlMs, must be at most 2^53 - 1 milliseconds');
   }
-  // As seconds, these are the years 2001 to 5138, and as milliseconds 1970 to 1973. That proves nothing on a machine
-  // whose clock has never been set, and shows those early years itself.
-  if (typeof expiresAt === 'number' && at < 1e11 && at >= 1e9 && nowMs >= 1e11) {
-    throw rangeError(`Cannot put: expiresAt ${at} is a time in seconds; multiply it by 1000 to get milliseconds`);
+  // A time before 1973 is a duration or a time in seconds, and would delete the row at once. That proves nothing on a
+  // machine whose clock has never been set, and shows those early years itself. A duration below one second loses
+  // little, and programs pass 1 to mean "expired".
+  if (typeof expiresAt === 'number' && at < 1e11 && at >= 1000 && nowMs >= 1e11) {
+    const [mistake, fix] =
+      at < 1e9
+        ? ['a time in January 1970', 'pass a duration as ttlMs']
+        : ['a time in seconds', 'multiply it by 1000 to get milliseconds'];
+    throw rangeError(`Cannot put: expiresAt ${at} is ${mistake}; ${fix}`);
   }
   if (!Number.isSafeInteger(at) || at < 1 || (ttlMs !== undefined && ttlMs < 1)) {
     throw rangeError('Cannot put: ttlMs and expiresAt must be positive integers in milliseconds');
