@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { MIB, sqliteAt } from '../app-reads/engines.mjs';
 import { listsInNokv, listsInSqlite } from './lists.mjs';
-import { collectionsOf, ENCODINGS, PAGE_ROWS } from './users.mjs';
+import { collectionsOf, PAGE_ROWS } from './users.mjs';
 
 const CACHE_MIB = 64;
 
@@ -28,7 +28,7 @@ async function openNokv({ directory, checkout }) {
     lookup: (email) => byEmail.get([email]),
     page: (city, from) => byCity.page({ gte: [city, from], lte: [city], limit: PAGE_ROWS }).rows,
     async openTagged() {
-      const tagged = await db.define('tagged', ENCODINGS);
+      const tagged = await db.define('tagged');
       const byTag = await tagged.index('tag', { fields: ['tags', 'joined'], each: 'tags' });
       return {
         ...tableOf(tagged),

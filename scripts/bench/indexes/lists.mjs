@@ -8,7 +8,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { takeTurns } from '../../lib/children.mjs';
 import { median } from '../../lib/rounds.mjs';
 import { below } from '../app-reads/data-sets.mjs';
-import { CITIES, ENCODINGS, keyOf, PAGE_ROWS } from './users.mjs';
+import { CITIES, keyOf, PAGE_ROWS } from './users.mjs';
 
 /**
  * Each workload has a number of calls in a round, and may name the workload that NoKV's time is compared with. A round
@@ -39,7 +39,7 @@ const isNever = (user) => user.visits < 0;
  * The calls take a city, or the lowest key. `prepare` finds the position of each city's last page, and counts its rows.
  */
 export async function listsInNokv(db) {
-  const users = await db.define('listed', ENCODINGS);
+  const users = await db.define('listed');
   const byCity = await users.index('city', { fields: ['address.city'] });
   const [limit, late] = [PAGE_ROWS, new Map()];
   const rowsOf = ({ rows }) => weigh(rows);

@@ -4,7 +4,6 @@
 
 import { below, randomOf } from '../app-reads/data-sets.mjs';
 
-export const ENCODINGS = { keyEncoding: 'utf8', valueEncoding: 'json' };
 export const PAGE_ROWS = 20;
 const TAGS = 150;
 export const CITIES = ['London', 'Paris', 'Zürich', 'Lagos', 'Lima'];
@@ -40,12 +39,12 @@ export function taggedOf(serial) {
   return flat({ ...userOf(serial), tags: [...tags] });
 }
 
-/** Declares the collections in an embedded database or a cluster. */
+/** Declares the collections in an embedded database or a cluster. The defined one has the default encodings. */
 export async function collectionsOf(db) {
-  const indexed = await db.define('users', ENCODINGS);
+  const indexed = await db.define('users');
   return {
     indexed,
-    plain: db.collection('plain', ENCODINGS),
+    plain: db.collection('plain', { keyEncoding: 'utf8', valueEncoding: 'json' }),
     byEmail: await indexed.index('email', { fields: ['email'], unique: true }),
     byCity: await indexed.index('city', { fields: ['address.city', 'joined'] }),
   };
