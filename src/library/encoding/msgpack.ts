@@ -55,6 +55,11 @@ const ERROR_CLASSES = [EvalError, RangeError, ReferenceError, SyntaxError, TypeE
 const SHORT_TEXT_BYTES = 64;
 /** The one byte that MessagePack never uses as a type. msgpackr would decode it without an error. */
 const NEVER_USED = 0xc1;
+/**
+ * The deepest nesting that a write accepts. Without a limit, the stack would decide, and a process with optimized code
+ * could store a value that another process cannot read or export.
+ */
+const NESTING_MAX = 500;
 const RENAME = 'Rename the property, or use a Map';
 const [FIXMAP, FIXSTR, ARRAY_16, MAP_16, MAP_32] = [0x80, 0xa0, 0xdc, 0xde, 0xdf];
 
@@ -108,14 +113,14 @@ addExtension({ Class: LateDate, type: TIMESTAMP_TYPE, pack: (date: LateDate) => 
 class PackedError {
   readonly fields: readonly unknown[];
 
-  constructor(error: Error) {
+  constructor(error: Error, depth: number) {
     const { name, message, cause } = error;
     const code = codeOfError(error);
     this.fields = [
-      packablePart(name, 'name', 'error'),
-      packablePart(message, 'message', 'error'),
-      packablePart(cause, 'cause', 'error'),
-      ...(code === undefined ? [] : [packablePart(code, 'code', 'error')]),
+      packablePart(name, 'name', 'error', depth),
+      packablePart(message, 'message', 'error', depth),
+      packablePart(cause, 'cause', 'error', depth),
+      ...(code === undefined ? [] : [packablePart(code, 'code', 'error', depth)]),
     ];
   }
 }
@@ -134,9 +139,12 @@ const packr = new Packr({
   useToJSON: false,
 });
 
-/** `Coder.encode` explains `hasSchema`. @throws LostContentError; RangeError if the value is cyclic or too large */
-export function encodeMsgpack(value: unknown, hasSchema = false): Uint8Array {
-  return packr.pack(packable(value, hasSchema ? 'schema' : 'plain'));
+/**
+ * `Coder.encode` explains `hasSchema`. `depth` is the number of containers around the value.
+ * @throws LostContentError; RangeError if the value is cyclic, too deep or too large
+ */
+export function encodeMsgpack(value: unknown, hasSchema = false, depth = 0): Uint8Array {
+  return packr.pack(packable(value, hasSchema ? 'schema' : 'plain', depth));
 }
 
 /**
@@ -244,10 +252,11 @@ function errorOf(fields: unknown): Error {
  */
 type Setting = 'plain' | 'schema' | 'error';
 
-/** Like `packable`, but adds `step` to the path of a refusal. */
-function packablePart(value: unknown, step: unknown, setting: Setting): unknown {
+/** Like `packable`, for a part of a container at `depth`. It adds `step` to the path of a refusal. */
+function packablePart(value: unknown, step: unknown, setting: Setting, depth: number): unknown {
+  if (depth >= NESTING_MAX) throw new RangeError(`it is cyclic, or nested more than ${NESTING_MAX} levels deep`);
   try {
-    return packable(value, setting);
+    return packable(value, setting, depth + 1);
   } catch (error) {
     throw error instanceof LostContentError ? error.within([step]) : error;
   }
@@ -257,10 +266,10 @@ function packablePart(value: unknown, step: unknown, setting: Setting): unknown 
  * Converts the parts of a value that msgpackr would alter or drop into forms that it preserves. Copies only if
  * something changes.
  */
-function packable(value: unknown, setting: Setting): unknown {
+function packable(value: unknown, setting: Setting, depth: number): unknown {
   // V8 compiles these comparisons to type checks, whereas a switch would compute the name of the type.
   if (typeof value === 'string') return packableText(value);
-  if (typeof value === 'object') return value === null ? null : packableObject(value, setting);
+  if (typeof value === 'object') return value === null ? null : packableObject(value, setting, depth);
   if (typeof value === 'function' || typeof value === 'symbol') throw new LostContentError(`a ${typeof value}`);
   return value;
 }
@@ -276,23 +285,25 @@ function packableText(text: string): string | MarkedText {
   return isMarked ? new MarkedText(text) : text;
 }
 
-function packableObject(value: object, setting: Setting): unknown {
-  if (Array.isArray(value)) return packableItems(value, setting);
-  if (Object.getPrototypeOf(value) === Object.prototype) return packableRecord(value, setting, false);
+function packableObject(value: object, setting: Setting, depth: number): unknown {
+  if (Array.isArray(value)) return packableItems(value, setting, depth);
+  if (Object.getPrototypeOf(value) === Object.prototype) return packableRecord(value, setting, false, depth);
   if (isMap(value)) {
-    return new PackedMap([...value].flatMap((entry) => entry.map((part) => packablePart(part, entry[0], setting))));
+    return new PackedMap(
+      [...value].flatMap((entry) => entry.map((part) => packablePart(part, entry[0], setting, depth))),
+    );
   }
-  if (isSet(value)) return new Set(packableItems([...value], setting));
-  if (isBoxedPrimitive(value)) return packable(value.valueOf(), setting);
+  if (isSet(value)) return new Set(packableItems([...value], setting, depth));
+  if (isBoxedPrimitive(value)) return packable(value.valueOf(), setting, depth);
   if (isWeakMap(value) || isWeakSet(value)) throw new LostContentError('a weak collection');
-  return packableBuiltIn(value) ?? packableRecord(value, setting, setting !== 'error');
+  return packableBuiltIn(value, depth) ?? packableRecord(value, setting, setting !== 'error', depth);
 }
 
 /**
  * Recreates a built-in object of another realm or of a subclass, because msgpackr matches by class. Undefined for other
  * objects. A type that is added here also belongs into `isBuiltIn`.
  */
-function packableBuiltIn(value: object): object | undefined {
+function packableBuiltIn(value: object, depth: number): object | undefined {
   // A Buffer is encoded as the standard bin type, which other languages can read, unlike the Uint8Array extension.
   if (isBytes(value)) return bufferOver(value.buffer, value.byteOffset, value.length);
   if (isDate(value)) {
@@ -311,7 +322,7 @@ function packableBuiltIn(value: object): object | undefined {
     return new View(new Uint8Array(value.buffer, value.byteOffset, value.byteLength).slice().buffer);
   }
   if (isRegExp(value)) return new RegExp(wholeText(value.source), value.flags);
-  return isError(value) ? new PackedError(value) : undefined;
+  return isError(value) ? new PackedError(value, depth) : undefined;
 }
 
 /** True for the objects that the encoding judges by their type, and never stores as their fields or by `toJSON`. */
@@ -326,10 +337,10 @@ export const isBuiltIn = (value: object): boolean =>
   isWeakMap(value) ||
   isWeakSet(value);
 
-function packableRecord(value: object, setting: Setting, mayHideContent: boolean): unknown {
+function packableRecord(value: object, setting: Setting, mayHideContent: boolean, depth: number): unknown {
   const content = contentOfRecord(value, setting === 'schema', mayHideContent);
-  if (content === OWN_FIELDS) return packableFields(value as Record<string, unknown>, setting);
-  return packable(content, setting);
+  if (content === OWN_FIELDS) return packableFields(value as Record<string, unknown>, setting, depth);
+  return packable(content, setting, depth);
 }
 
 /** The result of `contentOfRecord` for an object that is stored as its own enumerable fields. */
@@ -366,10 +377,10 @@ export function checkName(name: string): void {
   }
 }
 
-function packableItems(items: readonly unknown[], setting: Setting): readonly unknown[] {
+function packableItems(items: readonly unknown[], setting: Setting, depth: number): readonly unknown[] {
   let changed: unknown[] | undefined;
   for (let i = 0; i < items.length; i++) {
-    const item = packablePart(items[i], i, setting);
+    const item = packablePart(items[i], i, setting, depth);
     if (Object.is(item, items[i])) continue;
     changed ??= [...items];
     changed[i] = item;
@@ -377,13 +388,13 @@ function packableItems(items: readonly unknown[], setting: Setting): readonly un
   return changed ?? items;
 }
 
-function packableFields(fields: Readonly<Record<string, unknown>>, setting: Setting): object {
+function packableFields(fields: Readonly<Record<string, unknown>>, setting: Setting, depth: number): object {
   let changed: Record<string, unknown> | undefined;
   // In this form of loop, V8 reads each property by its position, and does not look up its name.
   for (const name in fields) {
     if (!Object.prototype.hasOwnProperty.call(fields, name)) continue;
     checkName(name);
-    const field = packablePart(fields[name], name, setting);
+    const field = packablePart(fields[name], name, setting, depth);
     if (Object.is(field, fields[name])) continue;
     changed ??= { ...fields };
     changed[name] = field;

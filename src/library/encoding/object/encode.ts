@@ -59,7 +59,7 @@ class ObjectEncoder {
     else if (typeof value === 'object') this.#writeObject(value, depth);
     else if (value === undefined) this.row.tag(UNDEFINED);
     else if (typeof value === 'bigint' && BigInt.asIntN(64, value) === value) this.row.bigint64(BIGINT, value);
-    else this.#writePacked(value);
+    else this.#writePacked(value, depth);
   }
 
   #writeNumber(value: number): void {
@@ -71,27 +71,27 @@ class ObjectEncoder {
     else this.row.int32(INT_32, integer);
   }
 
-  #writePacked(value: unknown): void {
-    this.row.sized(PACKED, encodeMsgpack(value, this.hasSchema));
+  #writePacked(value: unknown, depth: number): void {
+    this.row.sized(PACKED, encodeMsgpack(value, this.hasSchema, depth));
   }
 
   #writeObject(value: object, depth: number): void {
     if (Array.isArray(value)) {
-      return depth === DEPTH_MAX ? this.#writePacked(value) : this.#writeArray(value, depth + 1);
+      return depth === DEPTH_MAX ? this.#writePacked(value, depth) : this.#writeArray(value, depth + 1);
     }
     const isPlain = Object.getPrototypeOf(value) === Object.prototype;
-    if (!isPlain && isBuiltIn(value)) return this.#writeBuiltIn(value);
+    if (!isPlain && isBuiltIn(value)) return this.#writeBuiltIn(value, depth);
     if (!isPlain && isBoxedPrimitive(value)) return this.#write(value.valueOf(), depth);
     const content = contentOfRecord(value, this.hasSchema, !isPlain);
     if (content !== OWN_FIELDS) this.#write(content, depth);
-    else if (depth === DEPTH_MAX) this.#writePacked(value);
+    else if (depth === DEPTH_MAX) this.#writePacked(value, depth);
     else this.#writeFields(value as Fields, depth + 1);
   }
 
-  #writeBuiltIn(value: object): void {
+  #writeBuiltIn(value: object, depth: number): void {
     if (isDate(value) && lossOfDate(value) === undefined) this.row.float64(DATE, value.getTime());
     else if (isBytes(value)) this.row.sized(BINARY, value);
-    else this.#writePacked(value);
+    else this.#writePacked(value, depth);
   }
 
   #writeArray(items: readonly unknown[], depth: number): void {
@@ -131,7 +131,7 @@ const IDLE: { encoder: ObjectEncoder | undefined } = { encoder: undefined };
 
 /**
  * `Coder.encode` explains `hasSchema`. The result shares its buffer with other results.
- * @throws LostContentError; RangeError if the value is cyclic or too large
+ * @throws LostContentError; RangeError if the value is cyclic, too deep or too large
  */
 export function encodeObject(value: unknown, hasSchema = false): Uint8Array {
   const encoder = IDLE.encoder ?? new ObjectEncoder();

@@ -89,6 +89,19 @@ describe('the encoder', () => {
     expect(nested.map(hexOf)).toEqual(listOf(2, () => hexOf(encodeObject(ORDER))));
   });
 
+  it.each<[string, (inner: unknown) => unknown]>([
+    ['objects', (inner) => ({ inner })],
+    ['arrays', (inner) => [inner]],
+    ['maps', (inner) => new Map([[1, inner]])],
+    ['sets', (inner) => new Set([inner])],
+    ['errors', (inner) => new Error('outer', { cause: inner })],
+  ])('stores 500 levels of %s and no more, like msgpack', (_, wrap) => {
+    const deepest = listOf(500, () => 0).reduce<unknown>(wrap, 1);
+    const read = decodeObject(encodeObject(deepest));
+    expect(hexOf(encodeMsgpack(read))).toBe(hexOf(encodeMsgpack(deepest)));
+    for (const encode of [encodeObject, encodeMsgpack]) expect(() => encode(wrap(deepest))).toThrow('500 levels');
+  });
+
   it('refuses a cycle, and leaves nothing of it in the next row', () => {
     const before = hexOf(encodeObject(ORDER));
     const cyclic: Record<string, unknown> = { text: 'left over' };
