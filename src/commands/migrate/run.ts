@@ -98,6 +98,15 @@ export default class MigrateRun extends CopyingCommand<typeof MigrateRun> {
     };
     const nodes = listOf(flags.nodes) ?? [];
     if (nodes.length === 0) refuseSecret(flags);
+    if (nodes.length === 0 && this.isGiven('addr')) {
+      throw new NokvError(
+        'NOKV_INVALID',
+        'Cannot use --addr for a cluster on this machine, which chooses its own ports',
+        {
+          hint: 'Leave out --addr, or migrate to running nodes with --nodes',
+        },
+      );
+    }
     const isPrivate = nodes.length === 0 && !flags['let-everybody-in'];
     const { exposureWarning } = await import('../../tools/local-cluster/open-file.js');
     const warning = isPrivate ? await exposureWarning() : undefined;

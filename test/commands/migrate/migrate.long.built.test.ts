@@ -137,6 +137,11 @@ describe('nokv migrate', () => {
     expect(done('get', 'a', '-w', elsewhere)).toBe('1');
   });
 
+  it('refuses an address that a local cluster would not use', () => {
+    const { status, stderr } = nokv(['migrate', 'run', '-w', 'absent', '--addr', '127.0.0.1:1', '--dry-run']);
+    expect([status, stderr]).toEqual([2, expect.stringContaining('Cannot use --addr')]);
+  });
+
   it('refuses a region that no client would find', () => {
     const path = join(base, 'other region');
     done('put', 'a', 'b', '--create', '-w', path);
