@@ -74,7 +74,7 @@ export default class Export extends BaseCommand<typeof Export> {
   static override examples = [
     '<%= config.bin %> export --workdir ./data --out rows.jsonl',
     '<%= config.bin %> export --workdir ./data --prefix user: | gzip > users.jsonl.gz',
-    '<%= config.bin %> export --workdir ./data --collection users --value-encoding msgpack --out users.jsonl',
+    '<%= config.bin %> export --workdir ./data --collection users --out users.jsonl',
   ];
   static override flags = {
     ...targetFlags,
