@@ -6,12 +6,18 @@ import type { IndexInfo } from '../../library/indexes/types.js';
 import type { RowCodec, ShownRow, ViewFlags } from '../../tools/decoded-rows/app-view.js';
 import { mustKnowDefinition } from '../../tools/decoded-rows/definitions.js';
 import type { IndexQuery } from '../../tools/decoded-rows/index-rows.js';
+import { checkBound } from '../../tools/filter/condition.js';
 import { type RowSearch, searchStored } from '../../tools/filter/row-search.js';
 import type { RowStore } from '../../tools/row-store/row-store.js';
 
 export interface IndexScope {
   readonly flags: ViewFlags;
   readonly codec: RowCodec;
+}
+
+export interface TypedIndexQuery extends IndexQuery {
+  /** The bounds as the user has typed them, before a bare word became a JSON string. */
+  readonly typedBounds: readonly string[];
 }
 
 export class ShellIndexes {
@@ -31,17 +37,19 @@ export class ShellIndexes {
   }
 
   async *scan(
-    query: IndexQuery,
+    query: TypedIndexQuery,
     keysOnly: boolean,
     search?: RowSearch,
   ): AsyncGenerator<readonly ShownRow[], void, void> {
+    query.typedBounds.forEach(checkBound);
     const { queryIndex } = await import('../../tools/decoded-rows/index-rows.js');
     const read = search ? { ...query, limit: Infinity } : query;
     const { pages } = await queryIndex(await this.#open(), read, this.#transaction);
     yield* searchStored(this.#scope.codec, pages, { limit: query.limit, keysOnly }, search);
   }
 
-  async count(query: IndexQuery, signal: AbortSignal): Promise<number> {
+  async count(query: TypedIndexQuery, signal: AbortSignal): Promise<number> {
+    query.typedBounds.forEach(checkBound);
     const { countIndex } = await import('../../tools/decoded-rows/index-rows.js');
     return countIndex(await this.#open(), query, signal, this.#transaction);
   }

@@ -10,7 +10,6 @@ import { harmlessCell } from '../../base/text/harmless-text.js';
 import { formatTime } from '../../base/text/time-text.js';
 import { formatCountOf, formatDuration, parseDuration } from '../../base/text/units.js';
 import type { EncodingFlags, ShownPages, ShownRange, ShownRow } from '../../tools/decoded-rows/app-view.js';
-import type { IndexQuery } from '../../tools/decoded-rows/index-rows.js';
 import type { RowSearch } from '../../tools/filter/row-search.js';
 import { ENCODINGS } from '../flags/app-flags.js';
 import { checkJsonBytes } from '../format/json-limit.js';
@@ -20,6 +19,7 @@ import { valueFormatOf, valuePieces } from '../format/row-text.js';
 import { shortened, tableLines } from '../format/table.js';
 import { fieldsText, listedIndex } from '../reports/index-text.js';
 import { helpLines, SHELL_COMMANDS, shellCommand } from './help.js';
+import type { TypedIndexQuery } from './shell-indexes.js';
 import type { ShellRowStore, ShellRowTransaction } from './shell-store.js';
 import { type Argument, type ParsedWords, parseWords, wordsOf } from './words.js';
 
@@ -440,7 +440,7 @@ export function keyOfWord(text: string, format: TextFormat): Uint8Array {
 }
 
 /** Returns undefined without --index. */
-function indexQueryOf({ words, options }: ParsedWords, limit: number): IndexQuery | undefined {
+function indexQueryOf({ words, options }: ParsedWords, limit: number): TypedIndexQuery | undefined {
   const [index, from, to] = ['index', 'from', 'to'].map((name) => options.get(name));
   if (index === undefined) return undefined;
   const jsonOf = (word: Argument): string => Buffer.from(parseText(textOf(word, 'json'), 'json')).toString();
@@ -449,6 +449,7 @@ function indexQueryOf({ words, options }: ParsedWords, limit: number): IndexQuer
     values: words.map(jsonOf),
     from: from && jsonOf(from),
     to: to && jsonOf(to),
+    typedBounds: [from, to].flatMap((bound) => (bound === undefined ? [] : textOf(bound, 'json'))),
     limit,
     reverse: options.has('reverse'),
   };

@@ -10,6 +10,7 @@ import { parseBound, parseText } from '../../cli/format/key-format.js';
 import { withDefinition } from '../../tools/decoded-rows/definitions.js';
 import { type IndexQuery, openCollection, queryIndex } from '../../tools/decoded-rows/index-rows.js';
 import { openRowCodec } from '../../tools/decoded-rows/open-view.js';
+import { checkBound } from '../../tools/filter/condition.js';
 import { rowFilter } from '../../tools/filter/row-filter.js';
 import { searchStored } from '../../tools/filter/row-search.js';
 import { encodeListedRow } from '../../tools/json-lines/row-line.js';
@@ -89,6 +90,7 @@ export default class IndexGet extends ListingCommand<typeof IndexGet> {
 
   #query(): IndexQuery {
     const { from, to, limit = Infinity, reverse } = this.flags;
+    for (const bound of [from, to]) if (bound !== undefined) checkBound(bound);
     const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
     return {
       index: this.args.index,

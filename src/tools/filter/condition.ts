@@ -29,9 +29,12 @@ const QUOTED_NAME = /^"(?:[^"\\]|\\.)*"/s;
 const BARE_NAME = /^[^.=!<>~"'[\]]*/;
 const COMPARISON = /^(?:!=|<=|>=|[=<>~])/;
 const JSON_SCALAR = /^(?:true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?)$/;
+const NOT_FINITE = /^(?:NaN|-?Infinity)$/;
 const LIKE_A_TIME = /^\d{4}-\d\d?-\d\d?(?:[T ]\d[\d:.]*(?:Z|[+-][\d:]+)?)?$/;
 /** The start of a date outside the years 0 to 9999. A phone number can begin like that, so an invalid date is text. */
 const EXPANDED_YEAR = /^[+-]\d{6}-/;
+/** A number with thousands separators, such as 1,000. */
+const GROUPED_NUMBER = /^-?\d{1,3}(?:,\d{3})+(?:\.\d+)?$/;
 /** The number of characters of a condition that an error shows. */
 const SHOWN_LENGTH = 80;
 
@@ -41,6 +44,39 @@ const NAME_HINT =
   'Separate names with dots, as in address.city or items.0.price. Put a name with punctuation in double quotes. ' +
   'A single dot is the whole value';
 const QUOTE_HINT = 'Put text in double quotes, such as name="Ada"';
+
+type Fault = readonly [reason: string, hint: string];
+
+const BAD_TIME: Fault = [
+  'its value is neither a day nor a time with a zone',
+  'Write 2026-01-31 or 2026-01-31T12:00:00Z, or put text in double quotes',
+];
+const BAD_NUMBER: Fault = [
+  'its value could be a number or text',
+  'Write a number as in JSON, such as 0.5 or 1000, or put text in double quotes',
+];
+
+/**
+ * Refuses the typed bound of an index range if it resembles a time or a number without being one, as a condition does.
+ * Compared as text, such a bound would silently select the wrong rows. @throws NokvError NOKV_INVALID
+ */
+export function checkBound(typed: string): void {
+  const value = typed.trim();
+  if (value === '' || JSON_SCALAR.test(value) || NOT_FINITE.test(value)) return;
+  if (LIKE_A_TIME.test(value) && timeOf(value) === undefined) throw invalid(typed, ...BAD_TIME, 'bound');
+  if (isLikeANumber(value)) throw invalid(typed, ...BAD_NUMBER, 'bound');
+}
+
+const isLikeANumber = (value: string): boolean => !Number.isNaN(Number(value)) || GROUPED_NUMBER.test(value);
+
+/** Returns the date for a day or a time with a zone, and otherwise undefined. */
+function timeOf(value: string): unknown {
+  try {
+    return parseTaggedJson(JSON.stringify({ $date: value.replace(' ', 'T') }));
+  } catch {
+    return undefined;
+  }
+}
 
 /** @throws NokvError NOKV_INVALID */
 export function parseCondition(source: string): Condition {
@@ -102,20 +138,15 @@ function parseOperand(source: string, value: string): Operand {
   // The data browser shows a bigint, NaN and the infinities as JavaScript writes them. Each of these also finds that
   // text.
   if (/^-?\d+n$/.test(value)) return { ...operandOf(source, value), bigint: BigInt(value.slice(0, -1)) };
-  if (/^(?:NaN|-?Infinity)$/.test(value)) return { ...operandOf(source, value), number: Number(value) };
+  if (NOT_FINITE.test(value)) return { ...operandOf(source, value), number: Number(value) };
   const isLikeATime = LIKE_A_TIME.test(value);
   if (!isLikeATime && !EXPANDED_YEAR.test(value)) return operandOf(source, value);
-  try {
-    const time = parseTaggedJson(JSON.stringify({ $date: value.replace(' ', 'T') }));
+  const time = timeOf(value);
+  if (time !== undefined) {
     return { ...operandOf(source, value), ...operandOf(source, time), isDay: !value.includes(':') };
-  } catch {
-    if (!isLikeATime) return operandOf(source, value);
-    throw invalid(
-      source,
-      'its value is neither a day nor a time with a zone',
-      'Write 2026-01-31 or 2026-01-31T12:00:00Z, or put text in double quotes',
-    );
   }
+  if (isLikeATime) throw invalid(source, ...BAD_TIME);
+  return operandOf(source, value);
 }
 
 function operandOf(source: string, value: unknown): Operand {
@@ -135,12 +166,7 @@ function operandOf(source: string, value: unknown): Operand {
 
 function checkOrdered(source: string, value: string, { constant, text }: Operand): void {
   if (constant !== undefined) throw invalid(source, `${value} has no order`, 'Use = or !=');
-  if (text !== value || Number.isNaN(Number(value))) return;
-  throw invalid(
-    source,
-    'its value could be a number or text',
-    'Write a number as in JSON, such as 0.5, or put text in double quotes',
-  );
+  if (text === value && isLikeANumber(value)) throw invalid(source, ...BAD_NUMBER);
 }
 
 function parseValue(source: string, json: string): unknown {
@@ -151,7 +177,7 @@ function parseValue(source: string, json: string): unknown {
   }
 }
 
-function invalid(source: string, reason: string, hint: string): NokvError {
+function invalid(source: string, reason: string, hint: string, noun = 'condition'): NokvError {
   const shown = source.length > SHOWN_LENGTH ? `${source.slice(0, SHOWN_LENGTH)}...` : source;
-  return new NokvError('NOKV_INVALID', `Cannot read the condition '${shown}': ${reason}`, { hint });
+  return new NokvError('NOKV_INVALID', `Cannot read the ${noun} '${shown}': ${reason}`, { hint });
 }

@@ -8,6 +8,7 @@ import type { DefinedRows } from '../../../library/indexes/defined-rows.js';
 import { fieldAt } from '../../../tools/decoded-rows/field-paths.js';
 import { type IndexQuery, queryIndex } from '../../../tools/decoded-rows/index-rows.js';
 import { RowFields } from '../../../tools/decoded-rows/row-fields.js';
+import { checkBound } from '../../../tools/filter/condition.js';
 import type { Query } from '../shared/messages.js';
 import { parseShownTime, type Probe, storedReading } from './readings.js';
 
@@ -16,7 +17,7 @@ type IndexRange = Pick<IndexQuery, 'index' | 'values' | 'from' | 'to'>;
 /** An ISO time in UTC. It captures the character between the day and the time. */
 const UTC_TIME = /^\d{4}-\d\d-\d\d([T ])[\d:.]+(?:Z|\+00(?::?00)?)$/;
 
-/** @throws (rejects) NokvError NOKV_INVALID for malformed JSON; the errors of `queryIndex` */
+/** @throws (rejects) NokvError NOKV_INVALID for malformed JSON; as `checkBound`; the errors of `queryIndex` */
 export async function indexRangeOf(rows: DefinedRows, query: Query): Promise<IndexRange> {
   const { index = '' } = query;
   const values: string[] = [];
@@ -29,11 +30,12 @@ export async function indexRangeOf(rows: DefinedRows, query: Query): Promise<Ind
   for (const text of query.values) values.push(await storedReading(text, probe));
   const typedBound = async (text = ''): Promise<string | undefined> => {
     if (text === '') return undefined;
+    // A text that the index holds has been copied from a row, whatever it resembles.
+    const isStoredText = await probe.hasValue(JSON.stringify(text));
+    if (!isStoredText) checkBound(text);
     const timeMs =
       rows.keys.encodings.valueEncoding === 'json' && text.includes(':') ? parseShownTime(text) : undefined;
-    if (timeMs === undefined || (await probe.hasValue(JSON.stringify(text)))) {
-      return boundOf(await storedReading(text, probe));
-    }
+    if (timeMs === undefined || isStoredText) return boundOf(await storedReading(text, probe));
     // JSON stores a time as text, so the bound must have the form of the stored times. Those in another zone than UTC
     // need it as typed.
     const stored = await firstText(rows, { index, values, from: boundOf('"0000-"') });
