@@ -41,6 +41,8 @@ export interface KnownStore {
   readonly address: string;
   /** When the store last reported, or when its silence timer was last reset, in monotonic milliseconds. */
   readonly heardMs: number;
+  /** When the store last reported. Unlike `heardMs`, it is absent until the first report of this PD term. */
+  readonly reportedMs?: number;
   /** Undefined if the store has not reported during this PD term. */
   readonly facts: StoreFacts | undefined;
 }
@@ -142,10 +144,10 @@ export class Registry {
     const address = stores.find((store) => store.storeId === storeId)?.address ?? '';
     if (isAddress(address) && !isWildcard(address)) {
       const facts = factsOf(status, peerIds, reportedMs, known?.facts);
-      this.#stores.set(storeId, { address, heardMs, facts });
+      this.#stores.set(storeId, { address, heardMs, reportedMs, facts });
     } else if (known !== undefined) {
       // PD cannot call a store that does not know its own address, but it must not declare that store dead.
-      this.#stores.set(storeId, { ...known, heardMs });
+      this.#stores.set(storeId, { ...known, heardMs, reportedMs });
     }
   }
 

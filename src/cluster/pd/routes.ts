@@ -12,6 +12,7 @@ import { assert } from '../../base/assert.js';
 import { compareStarts, overlaps } from '../../base/key-range.js';
 import type { Member, RegionStatus } from '../rpc/messages/status.js';
 import { RegionMap } from '../rpc/region-map.js';
+import { SILENT_MS } from './schedule/snapshot.js';
 import { StoreShares } from './store-shares.js';
 
 /** The part of a region's report that PD persists, and that therefore survives a change of PD's leader. */
@@ -37,6 +38,10 @@ export interface KnownRoute {
   /** True if the leader cannot reach one of its followers. */
   readonly isMissingPeer: boolean;
 }
+
+/** True if a leader has reported the region recently. Otherwise its leader and its traffic are out of date. */
+export const isLedAt = ({ status, heardMs }: KnownRoute, nowMs: number): boolean =>
+  status !== undefined && nowMs - heardMs <= SILENT_MS;
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 

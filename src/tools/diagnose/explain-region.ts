@@ -24,10 +24,14 @@ export interface Explanation {
 export const OLD_LOCK_MS = 60_000;
 const KEY_LENGTH_MAX = 60;
 
+/** A refused operator has 0 for a store that PD has not found. */
+const storeText = (preposition: string, storeId: number): string =>
+  storeId === 0 ? '' : ` ${preposition} store ${storeId}`;
+
 const WHAT: Readonly<Record<ReportedOperator['kind'], (operator: ReportedOperator) => string>> = {
   lead: ({ to }) => (to === 0 ? 'give the region a leader' : `transfer leadership to store ${to}`),
-  move: ({ from, to }) => `move a replica from store ${from} to store ${to}`,
-  add: ({ to }) => `add a replica on store ${to}`,
+  move: ({ from, to }) => `move a replica${storeText('from', from)}${storeText('to', to)}`,
+  add: ({ to }) => `add a replica${storeText('on', to)}`,
   remove: ({ from }) => `remove the replica on store ${from}`,
   merge: ({ to }) => `merge the region into region ${to}`,
 };

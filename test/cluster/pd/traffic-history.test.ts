@@ -6,6 +6,8 @@ import { regionOf } from './reports.js';
 const text = new TextDecoder();
 const CLOCK = { nextTurn: () => Promise.resolve() };
 const WALL_MS = 1_800_000_000_000;
+/** Later than every sample, so that no report is out of date. */
+const HEARD_MS = 1e12;
 
 /** Regions that begin with these keys, and what is written there a second. */
 function routesOf(written: Readonly<Record<string, number>>): Routes {
@@ -14,7 +16,7 @@ function routesOf(written: Readonly<Record<string, number>>): Routes {
   starts.forEach((start, i) => {
     const writtenBytes = written[start] ?? 0;
     const traffic = { reads: 1, writes: 2, readBytes: 3, writtenBytes };
-    routes.applyReport({ ...regionOf(i + 1, start, starts[i + 1] ?? ''), traffic });
+    routes.applyReport({ ...regionOf(i + 1, start, starts[i + 1] ?? ''), traffic }, HEARD_MS);
   });
   return routes;
 }

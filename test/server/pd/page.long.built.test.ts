@@ -3,13 +3,17 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type Browser, chromium, type Page } from 'playwright-core';
+import { type Browser, chromium, type Page, type Route } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { withCluster } from '../../../scripts/lib/cluster.js';
 import { SILENT_LOG } from '../../../src/base/env.js';
+import { reportStores } from '../../../src/cluster/pd/cluster-view.js';
+import { TrafficHistory } from '../../../src/cluster/pd/dashboard/traffic-history.js';
 import type { FindingView, NodesView, TrafficView } from '../../../src/cluster/pd/dashboard/view-types.js';
-import { MEMBER_ALARMS_VIEW } from '../../../src/cluster/pd/dashboard/views.js';
+import { clusterView, MEMBER_ALARMS_VIEW, trafficView } from '../../../src/cluster/pd/dashboard/views.js';
 import { PdLink } from '../../../src/cluster/pd/link/pd-link.js';
+import type { PdRow } from '../../../src/cluster/pd/pd-rows.js';
+import { Registry } from '../../../src/cluster/pd/registry.js';
 import type { RegionStatus } from '../../../src/cluster/rpc/messages/status.js';
 import { type MetricsServer, startMetricsServer } from '../../../src/env/metrics/metrics-server.js';
 import { createNodeEnv } from '../../../src/env/node-env.js';
@@ -20,7 +24,7 @@ import { type PdMember, startPdMember } from '../../../src/server/pd/member.js';
 import { pageFiles } from '../../../src/server/pd/page-files.js';
 import { PdSite } from '../../../src/server/pd/pd-site.js';
 import { memberAlarms } from '../../../src/server/pd/serve-pd.js';
-import { regionOf, statusOf } from '../../cluster/pd/reports.js';
+import { applyReport, regionOf, statusOf } from '../../cluster/pd/reports.js';
 import { succeeds } from '../../support/outcomes.js';
 import { freePort } from '../../support/ports.js';
 import { findProgram, has } from '../../support/requires.js';
@@ -128,6 +132,12 @@ async function closePage(): Promise<void> {
   rmSync(workdir, { recursive: true, force: true });
 }
 
+async function freshPage(): Promise<Page> {
+  const fresh = await (browser as Browser).newPage({ httpCredentials: { username: 'me', password: SECRET } });
+  fresh.setDefaultTimeout(0);
+  return fresh;
+}
+
 const textOf = (selector: string): Promise<string | null> => page.locator(selector).first().textContent();
 
 /** The red, green, blue and alpha of each pixel in the first row of a canvas. */
@@ -196,6 +206,80 @@ describe.runIf(has('Chromium', executablePath !== undefined))('the page in a bro
       expect(await fresh.locator('#empty').innerText()).toMatch(/^The history begins at \d\d:\d\d\./);
     },
   );
+
+  it('lists the region that a search names first', async () => {
+    const firstCell = '#regions tbody td';
+    await using fresh = await freshPage();
+    await fresh.goto((http as MetricsServer).url);
+    await fresh.locator(firstCell).first().waitFor();
+    for (const [text, id] of [
+      ['500', '500'],
+      ['k00500', '501'],
+    ] as const) {
+      await fresh.locator('#find').fill(text);
+      expect(await fresh.locator(firstCell).first().textContent()).toBe(id);
+    }
+  });
+
+  it('keeps the cursor on the map when the history begins again', async () => {
+    await using fresh = await freshPage();
+    const from = Array.from({ length: 30 }, (_, i) => 10 * DAY_MS + 60_000 * i);
+    const long = { ...FIRST_MINUTE, from, starts: ['', 'a', 'b'], levels: Buffer.alloc(90, 41).toString('base64') };
+    await fresh.route('**/api/writtenBytes', (route) => route.fulfill({ json: long }));
+    await fresh.route('**/api/reads', (route) => route.fulfill({ json: FIRST_MINUTE }));
+    await fresh.goto((http as MetricsServer).url);
+    await fresh.locator('#map[width="30"]').press('PageDown');
+    await fresh.getByLabel('rows read').check();
+    await fresh.locator('#map[width="10"]').waitFor();
+    expect(await fresh.locator('#cursor').getAttribute('style')).toContain('left: 90%; top: 0%');
+  });
+
+  it('marks its figures as old while PD is frozen', async () => {
+    await using fresh = await freshPage();
+    await fresh.clock.install();
+    await fresh.goto((http as MetricsServer).url);
+    await fresh.locator('#stores td').first().waitFor();
+    const held: Route[] = [];
+    let isFrozen = true;
+    await fresh.route('**/api/*', (route) => (isFrozen ? void held.push(route) : route.continue()));
+    const later = (selector: string) =>
+      expect.poll(() => fresh.clock.fastForward(5000).then(() => fresh.locator(selector).count()));
+    for (const id of ['tiles', 'stores', 'regions', 'nodes', 'findings', 'map', 'plot']) {
+      await later(`.stale #${id}, #${id}.stale`).toBe(1);
+    }
+    expect(await fresh.locator('#state.lost').innerText()).toMatch(/^PD does not answer\. .* as of \d\d:\d\d:\d\d/);
+    isFrozen = false;
+    for (const route of held) await route.continue();
+    await fresh.locator('#state:not(.lost)').waitFor();
+    await fresh.locator('#tiles:not(.stale)').waitFor();
+  });
+
+  it('shows no traffic, leaders or running stores without a recent report', async () => {
+    const traffic = { writes: 9, reads: 9, writtenBytes: 1e6, readBytes: 9 };
+    const before = new Registry([], 0);
+    applyReport(before, statusOf(1, [{ ...regionOf(1, '', ''), traffic }]), 0);
+    const history = new TrafficHistory({ nextTurn: () => Promise.resolve() });
+    for (const nowMs of [0, 60_000]) await history.sample(before.routes, nowMs, 10 * DAY_MS + nowMs);
+    const rows: PdRow[] = [];
+    await before.persistNext((written) => Promise.resolve(void rows.push(...written)));
+    // Store 1 has died, and the second registry is that of a PD that has just restarted.
+    for (const registry of [before, new Registry(rows, 59_000)]) {
+      const stores = reportStores(registry, new Set(), DAY_MS, 60_000);
+      const view = clusterView('c', registry, { stores, operators: [] }, 60_000);
+      await using fresh = await freshPage();
+      await fresh.route('**/api/cluster', (route) => route.fulfill({ json: view }));
+      await fresh.route('**/api/writtenBytes', (route) =>
+        route.fulfill({ json: trafficView(history, 'writtenBytes') }),
+      );
+      await fresh.goto((http as MetricsServer).url);
+      await fresh.locator('#stores td').first().waitFor();
+      expect(await fresh.locator('#stores tbody tr').innerText()).toMatch(/silent for \d+ s\s+1\s+0\s/);
+      expect(await fresh.locator('#tiles').textContent()).toContain('0 of 1');
+      await fresh.locator('#keys li').waitFor();
+      await fresh.locator('#map').press('End');
+      expect(await fresh.locator('#cell').textContent()).toContain(' 0 B/s');
+    }
+  });
 
   it('lists the alarms of stores and PD members, with the command that helps', async () => {
     await expect.poll(() => page.locator('#alarms li').count()).toBe(2);

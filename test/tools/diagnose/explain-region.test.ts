@@ -172,14 +172,18 @@ describe('regions explain', () => {
   it('reports what PD is doing with the region', () => {
     const operators: readonly ReportedOperator[] = [
       PLAN,
-      { ...PLAN, state: 'refused', reason: 'no store has room' },
+      { ...PLAN, state: 'refused', to: 0, reason: 'no store has room' },
+      { ...PLAN, state: 'refused', from: 0, to: 0, reason: 'too large' },
+      { ...PLAN, state: 'refused', kind: 'add', to: 0, reason: 'no store is left' },
       { ...PLAN, state: 'failed', kind: 'lead', problem: 'no answer' },
       { ...PLAN, state: 'done' },
       { ...PLAN, regionId: 4 },
     ];
     expect(findings(statusesOf([leader()], [follower()], [follower()]), 3, operators)).toEqual([
       'note: PD is running an operator to move a replica from store 1 to store 4: store 4 has less.',
-      'note: PD needs to, but cannot, move a replica from store 1 to store 4: no store has room.',
+      'note: PD needs to, but cannot, move a replica from store 1: no store has room.',
+      'note: PD needs to, but cannot, move a replica: too large.',
+      'note: PD needs to, but cannot, add a replica: no store is left.',
       'note: PD will retry a failed operator to transfer leadership to store 4: store 4 has less; no answer.',
     ]);
   });

@@ -11,7 +11,7 @@ import { compareArrays } from '../../../base/bytes/bytes.js';
 import type { Clock } from '../../../base/env.js';
 import { FIRST_KEY } from '../../../base/key-range.js';
 import type { Traffic } from '../../rpc/messages/status.js';
-import type { KnownRoute } from '../routes.js';
+import { isLedAt, type KnownRoute } from '../routes.js';
 import { forEachSlice } from '../slices.js';
 
 export const SPAN_MS = 60_000;
@@ -77,7 +77,10 @@ export class TrafficHistory {
     const current = span;
     current.samples++;
     await forEachSlice(this.#clock, routes.slice(), (slice) => {
-      add(current, slice);
+      add(
+        current,
+        slice.filter((known) => isLedAt(known, nowMs)),
+      );
     });
   }
 

@@ -81,7 +81,8 @@ export class HeatMap {
     this.#explainBlank(view);
     this.#labelKeys(view);
     this.#labelTimes(view);
-    this.#showCursor();
+    // The map shrinks when a new PD leader begins its history.
+    if (this.#at !== undefined) this.#moveTo(this.#at.row, this.#at.column);
   }
 
   /** The number of minutes that fill the width of the map. The last one is the newest with data. */

@@ -79,11 +79,6 @@ export class LoadCharts {
     this.#highlight();
   }
 
-  /** Says that there is no new view. The charts of the last one stay. */
-  showProblem(): void {
-    byId('load-note', HTMLElement).textContent = 'PD does not answer, so the history is not up to date.';
-  }
-
   /** The slot under the cursor, or -1 while the history has none. */
   get #slot(): number {
     if (this.#shown === undefined) return -1;

@@ -3,6 +3,7 @@
 import type { AlarmView, ClusterView, FindingView, LoadView, NodesView, TrafficView } from '../dashboard/view-types.js';
 import { showAlarms } from './alarm-list.js';
 import { byId } from './element.js';
+import { follow } from './feed.js';
 import { showFindings } from './finding-list.js';
 import { clockText } from './format.js';
 import { HeatMap } from './heat-map.js';
@@ -79,55 +80,34 @@ async function refreshFindings(): Promise<void> {
 }
 
 async function refreshLoad(): Promise<void> {
-  try {
-    charts.show((await ask('load')) as LoadView);
-  } catch {
-    charts.showProblem();
-  }
+  charts.show((await ask('load')) as LoadView);
 }
 
-/** The refreshes that are still waiting. A browser has only six connections to a server, so they must not pile up. */
-const running = new Set<() => Promise<void>>();
+/** The wall time at which the last view of the cluster arrived. */
+let shownMs: number | undefined;
 
 async function refreshCluster(): Promise<void> {
-  // A node that hangs must not delay the rest of the page. If the endpoint itself is gone, the request below reports
-  // that.
-  for (const refresh of [refreshMembers, refreshNodes, refreshFindings, refreshLoad]) {
-    if (running.has(refresh)) continue;
-    running.add(refresh);
-    void refresh()
-      .catch(() => undefined)
-      .finally(() => running.delete(refresh));
-  }
   showCluster((await ask('cluster')) as ClusterView);
+  shownMs = Date.now();
 }
 
-function say(text: string, isLost: boolean): void {
+function showState(problem: string | undefined): void {
   const state = byId('state', HTMLElement);
+  const age = shownMs === undefined ? '' : ` The figures are as of ${clockText(shownMs, true)}.`;
+  const text = problem === undefined ? `as of ${clockText(Date.now())}` : `${problem}.${age} Retrying.`;
   // Screen readers announce only changes of the status, not every refresh.
   if (state.textContent !== text) state.textContent = text;
-  state.className = isLost ? 'lost' : '';
-}
-
-/** Refreshes the page and schedules the next refresh. It does not poll while the page is hidden. */
-function repeat(work: () => Promise<void>, ms: number): void {
-  const run = async (): Promise<void> => {
-    if (!document.hidden) {
-      try {
-        await work();
-        say(`as of ${clockText(Date.now())}`, false);
-      } catch (error) {
-        const reason = error instanceof Error ? error.message : String(error);
-        say(`No answer: ${reason}. Retrying.`, true);
-      }
-    }
-    setTimeout(() => void run(), ms);
-  };
-  void run();
+  state.className = problem === undefined ? '' : 'lost';
 }
 
 byId('measures', HTMLElement).addEventListener('change', () => {
   void showTraffic().catch(() => undefined);
 });
-repeat(refreshCluster, CLUSTER_MS);
-repeat(showTraffic, TRAFFIC_MS);
+// Each view has its own feed, so that a node that hangs does not delay the rest of the page.
+const intervalMs = CLUSTER_MS;
+follow({ ids: ['tiles', 'stores', 'work', 'regions'], intervalMs, refresh: refreshCluster, onState: showState });
+follow({ ids: ['alarms'], intervalMs, refresh: refreshMembers });
+follow({ ids: ['nodes'], intervalMs, refresh: refreshNodes });
+follow({ ids: ['findings'], intervalMs, refresh: refreshFindings });
+follow({ ids: ['load'], intervalMs, refresh: refreshLoad });
+follow({ ids: ['map'], intervalMs: TRAFFIC_MS, refresh: showTraffic });

@@ -139,7 +139,7 @@ export class RegionTable {
   }
 
   #draw(): void {
-    const found = this.#sort(this.#regions.filter(this.#wanted()));
+    const found = this.#bestFirst(this.#sort(this.#regions.filter(this.#wanted())));
     const last = Math.max(0, Math.ceil(found.length / PAGE_ROWS) - 1);
     this.#page = Math.max(0, Math.min(this.#page, last));
     const first = this.#page * PAGE_ROWS;
@@ -161,7 +161,12 @@ export class RegionTable {
     return (region) =>
       (on === 0 || region.stores.includes(on)) &&
       (!isBad || region.problem !== '') &&
-      (text === '' || matches(region, text));
+      (text === '' || rankOf(region, text) !== undefined);
+  }
+
+  #bestFirst(found: readonly Region[]): readonly Region[] {
+    const text = this.#find.value.trim();
+    return text === '' ? found : found.toSorted((a, b) => (rankOf(a, text) ?? 0) - (rankOf(b, text) ?? 0));
   }
 
   #sort(found: Region[]): readonly Region[] {
@@ -171,11 +176,14 @@ export class RegionTable {
   }
 }
 
-/** True if the search text is the region's id, a part of its bounds, or a key in its range. */
-function matches(region: Region, text: string): boolean {
-  const { id, start, end } = region;
-  if (String(id) === text || start.includes(text) || end.includes(text)) return true;
+/**
+ * Returns 0 if the search text is the region's id, 1 if it is a key in its range, 2 if it is a part of its bounds, and
+ * otherwise undefined.
+ */
+function rankOf({ id, start, end }: Region, text: string): number | undefined {
+  if (String(id) === text) return 0;
   // Escaped keys do not sort in byte order, so only plain text is compared with the bounds.
   const isPlain = [text, start, end].every((key) => /^[ -[\]-~]*$/.test(key));
-  return isPlain && start <= text && (end === '' || text < end);
+  if (start === text || (isPlain && start <= text && (end === '' || text < end))) return 1;
+  return start.includes(text) || end.includes(text) ? 2 : undefined;
 }
