@@ -76,7 +76,10 @@ export class DbRows implements RowStore {
   }
 
   /** Counts the rows of a range and the bytes of their keys and values, without reading the values. */
-  async measure(range: Pick<RowRange, 'gte' | 'lt'>, signal: AbortSignal): Promise<{ rows: number; bytes: number }> {
+  async measure(
+    range: Pick<RowRange, 'gte' | 'lt' | 'columnFamily'>,
+    signal: AbortSignal,
+  ): Promise<{ rows: number; bytes: number }> {
     const size = { rows: 0, bytes: 0 };
     const iterator = this.#db.iterator(range);
     try {

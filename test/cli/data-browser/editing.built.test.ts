@@ -92,6 +92,10 @@ it('adds and deletes rows, and reverts only a row that has not changed since', a
   expect([deleted.kind, users.has('ada'), byEmail.get([ADA.email])]).toEqual(['deleted', false, undefined]);
   await ui.call('revert', deleted);
   expect(users.getEntry('ada')).toMatchObject({ value: before.value, expiresAt: before.expiresAt });
+  await expect(ui.call('save', { place, row: { key: '7' }, value })).rejects.toThrow('keys have another type');
+  await users.put(6, { email: 'e@example.com' });
+  await users.put('8', { email: 'f@example.com' });
+  await expect(ui.call('save', { place, row: { key: '8' }, value })).rejects.toThrow('keys have another type');
   const added = await ui.call('save', { place, row: { key: '7' }, value });
   expect(byEmail.get(['c@example.com'])?.key).toBe(7);
   await users.put(7, { email: 'd@example.com' });

@@ -88,7 +88,13 @@ describe('an edit after a conflict', () => {
       '{"o":{"x":1,"y":3}}',
       '{"o":{"x":2,"y":3}}',
     ],
-    ['prefers the edit where both have changed', '{"a":[1]}', '{"a":[2]}', '{"a":[1,3]}', '{"a":[2]}'],
+    ['prefers the edit where both have changed', '{"a":[1]}', '{"a":[2]}', '{"a":[3]}', '{"a":[2]}'],
+    ['keeps an element that was appended', '[1,2]', '[1,5]', '[1,2,3]', '[1,5,3]'],
+    ['follows an element that has shifted', '[1,2,3]', '[1,5,3]', '[2,3,4]', '[5,3,4]'],
+    ['appends after the other insertion', '[]', '[1]', '[2]', '[2,1]'],
+    ['inserts the same element once', '[1]', '[1,2]', '[0,1,2]', '[0,1,2]'],
+    ['keeps the positions among equal elements', '[0,0,0]', '[1,0,0]', '[0,0,2]', '[1,0,2]'],
+    ['mixes no two elements', '[{"id":1,"n":1}]', '[{"id":1,"n":2}]', '[{"id":7,"n":1}]', '[{"id":1,"n":2}]'],
     [
       'does not mix tags',
       '{"a":{"$bigint":"1"}}',
@@ -102,7 +108,8 @@ describe('an edit after a conflict', () => {
 
   it('names the fields in which it replaces the other change', () => {
     const [base, edited] = ['{"o":{"a":[1]},"b":1,"c":1}', '{"o":{"a":[2]},"b":2,"c":2}'];
-    expect(mergeEdit(base, edited, '{"o":{"a":[1,3]},"b":2,"c":1}').overwritten).toEqual(['o.a']);
+    expect(mergeEdit(base, edited, '{"o":{"a":[3]},"b":2,"c":1}').overwritten).toEqual(['o.a']);
+    expect(mergeEdit(base, edited, '{"o":{"a":[1,3]},"b":2,"c":1}').overwritten).toEqual([]);
     expect(mergeEdit('1', '2', '3').overwritten).toEqual(['the value']);
   });
 });

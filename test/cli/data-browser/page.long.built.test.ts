@@ -5,8 +5,11 @@ import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import type { Page, Route } from 'playwright-core';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { nameOfFamily } from '../../../src/base/arguments/families.js';
+import { FAMILY_ELEMENTS } from '../../../src/engine/key.js';
 import { open } from '../../../src/index.js';
 import { connect } from '../../../src/library/client/index.js';
+import { ELEMENT_ROWS } from '../../../src/redis/rows/row-keys.js';
 import { NokvProcess } from '../../commands/support/nokv-process.js';
 import { nokv, outputOf } from '../../commands/support/spawn.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
@@ -184,9 +187,14 @@ describe.runIf(hasChromium())('nokv ui', () => {
     await page.getByRole('alert').getByText('sam').first().waitFor();
     expect(await (await client.define('prices')).get('tea')).toEqual({ cents: 2 });
 
+    // A cluster keeps the elements of Redis keys in two column families.
+    await client.put('key', 'value');
+    await client.put(Buffer.concat([ELEMENT_ROWS.start, Buffer.from('far')]), Buffer.alloc(100 * 1024));
+    await client.put('local', Buffer.alloc(200 * 1024), { columnFamily: nameOfFamily(FAMILY_ELEMENTS) });
     const adminPage = await visit(`${(await startUi(['--cluster', addr], admin)).link}&overview`);
     expect(await adminPage.getByRole('link', { name: 'Cluster page' }).getAttribute('href')).toBe(`http://${http}/`);
     await adminPage.getByRole('link', { name: 'salaries' }).first().waitFor();
+    expect(await adminPage.getByRole('row', { name: 'Elements of Redis keys' }).innerText()).toContain('300 KiB');
   });
 
   it('explains why edits are off beside a lone writer, and edits the closed workdir without keeping its lock', async () => {
@@ -426,6 +434,114 @@ describe.runIf(hasChromium())('nokv ui', () => {
     await expect.poll(() => keysOf(page)).toEqual(['o106']);
   });
 
+  it('refuses a bound that it cannot read, as the commands do', async () => {
+    const { workdir, db } = await startWorkdir(true);
+    const events = await db.define('events', { valueEncoding: 'json' });
+    await events.index('byTime', { fields: ['at'] });
+    await events.index('byCents', { fields: ['cents'] });
+    await events.put('early', { at: '2026-01-31T09:00:00.000Z', cents: 'unknown' });
+    await events.put('late', { at: '2026-01-31T15:00:00.000Z', cents: 2000 });
+    const page = await visit(`${(await startUi(['--workdir', workdir])).link}&collection=events`);
+    for (const [index, field, bound, reason, corrected] of [
+      ['byTime', 'at', '2026-01-31 14:00', 'neither a day nor a time with a zone', '2026-01-31 14:00Z'],
+      ['byCents', 'cents', '1,000', 'could be a number or text', '1000'],
+    ] as const) {
+      await page.getByLabel('Order by').selectOption({ label: `Index ${index}` });
+      await page.getByLabel(`${field} from`).fill(bound);
+      await page.keyboard.press('Enter');
+      await sees(page, reason);
+      expect(await keysOf(page)).toEqual([]);
+      await page.getByLabel(`${field} from`).fill(corrected);
+      await page.keyboard.press('Enter');
+      await expect.poll(() => keysOf(page)).toEqual(['late']);
+      const get = ['index', 'get', index, '--collection', 'events', '--workdir', workdir];
+      for (const flag of ['--from', '--to']) expect(nokv([...get, flag, bound]).stderr).toContain(reason);
+      const shell = ['shell', '--workdir', workdir, '--read-only', '--exec', 'use events'];
+      expect(nokv([...shell, '--exec', `count --index ${index} --from '${bound}'`]).stderr).toContain(reason);
+      expect(outputOf(nokv([...get, '--from', `"${bound}"`]))).toContain('early');
+    }
+  });
+
+  it('adds no number among text keys', async () => {
+    const { workdir, defined } = await startWorkdir(true);
+    await defined.orders.put('1001', { number: 1 });
+    const page = await visit((await startUi(['--workdir', workdir, '--write'])).link);
+    await click(page, 'Add row');
+    await retype(page, /.*/s, '{"number": 5}');
+    for (const key of ['1001', '1002']) {
+      await page.locator('.panel').getByLabel('Key').fill(key);
+      await click(page, 'Review');
+      await sees(page, `Write "${key}"`);
+    }
+    await page.locator('.panel').getByLabel('Key').fill('"1002"');
+    await save(page, 'Add the row');
+    await sees(page, 'Added "1002"');
+    expect(await defined.orders.get('1002')).toEqual({ number: 5 });
+  });
+
+  it('keeps the other changes of an array, and its warning after a second conflict', async () => {
+    const { workdir, defined } = await startWorkdir(true);
+    const put = (state: string, ...items: string[]) => defined.orders.put('o100', { state, items });
+    await put('open', 'tea', 'milk');
+    const page = await visit((await startUi(['--workdir', workdir, '--write'])).link);
+    await page.getByRole('rowheader', { name: 'o100' }).click();
+    await click(page, 'Edit');
+    await retype(page, /open(.*)tea/s, 'held$1coffee');
+    for (const added of [['sugar'], ['sugar', 'lemon']]) {
+      await put('paid', 'tea', 'milk', ...added);
+      await save(page);
+      await click(page, 'Apply my edit to the current row');
+      await sees(page, 'Your edit replaces the other change of state.');
+    }
+    await save(page);
+    await sees(page, 'Saved o100');
+    expect(await defined.orders.get('o100')).toEqual({ state: 'held', items: ['coffee', 'milk', 'sugar', 'lemon'] });
+  });
+
+  it('shows the current row after a conflict', async () => {
+    const { workdir, defined } = await startWorkdir(true);
+    const page = await visit((await startUi(['--workdir', workdir, '--write'])).link);
+    await page.getByRole('rowheader', { name: 'o100' }).click();
+    await click(page, 'Delete');
+    await defined.orders.put('o100', { ...defined.valueOf(0), state: 'paid' });
+    await click(page, 'Delete the row');
+    await sees(page, 'The row has changed meanwhile');
+    await click(page, 'Cancel');
+    await page.getByRole('group', { name: 'Value' }).getByText('"paid"').waitFor();
+    await page.getByRole('cell', { name: 'paid' }).waitFor();
+  });
+
+  it('does not present typed text as applied', async () => {
+    const { workdir } = await startWorkdir(true);
+    const page = await visit((await startUi(['--workdir', workdir])).link);
+    const [key, search] = [page.getByLabel('Key', { exact: true }), page.getByLabel('Search text')];
+    await search.fill('shipped');
+    await sees(page, 'Press Enter to apply');
+    await page.getByLabel('Use of the key').selectOption('prefix');
+    await key.fill('o22');
+    await key.press('Enter');
+    await sees(page, '10 rows');
+    expect(await search.inputValue()).toBe('');
+    expect(await page.getByText('Press Enter to apply').isVisible()).toBe(false);
+    await page.getByLabel('Use of the key').selectOption('key');
+    await sees(page, '130 rows');
+    await page.goBack();
+    await sees(page, '10 rows');
+    expect(await page.getByLabel('Use of the key').inputValue()).toBe('prefix');
+  });
+
+  it('takes the link of the next start in the open tab', async () => {
+    const { workdir } = await startWorkdir(true);
+    const first = await startUi(['--workdir', workdir]);
+    const page = await visit(first.link);
+    await sees(page, '130 rows');
+    await first.server.end('SIGINT');
+    const { link } = await startUi(['--workdir', workdir, '--write', '--port', new URL(first.link).port]);
+    await sees(page, 'This page needs the token of its link');
+    await page.goto(link);
+    await page.getByRole('button', { name: 'Add row' }).waitFor();
+  });
+
   it('keeps an old tab away from the next database on its port', async () => {
     const [staging, live] = [await startWorkdir(true), await startWorkdir(true)];
     const first = await startUi(['--workdir', staging.workdir, '--write']);
@@ -525,6 +641,22 @@ describe.runIf(hasChromium())('nokv ui', () => {
     await page.getByRole('rowheader', { name: 'user:1' }).click();
     await sees(page, 'Redis keys are read-only');
     expect(await page.getByRole('button', { name: /^(Edit|Delete)$/ }).count()).toBe(0);
+  });
+
+  it('counts the elements of Redis sets in the overview', async () => {
+    const workdir = join(temporaryDirectory(), 'data');
+    const [port] = await freePorts(1);
+    const gateway = new NokvProcess(['redis', '--workdir', workdir, '--addr', `127.0.0.1:${port}`, '--json']);
+    await gateway.line('"ready"');
+    const redis = new Redis(port!, '127.0.0.1');
+    const members = (count: number) => Array.from({ length: count }, (_, i) => String(i).padStart(80, 'x'));
+    await redis.pipeline().sadd('few', members(2000)).select(3).sadd('many', members(20_000)).exec();
+    await redis.quit();
+    await gateway.end('SIGTERM');
+    const page = await visit(`${(await startUi(['--workdir', workdir])).link}&overview`);
+    const rows = page.getByRole('region', { name: 'Space by collection' }).locator('tbody tr');
+    await rows.first().waitFor();
+    expect(await rows.first().innerText()).toMatch(/^Elements of Redis keys\s+–\s+[\d.]+ MiB/);
   });
 
   it('shows no data without the token, and says when the command has stopped', async () => {

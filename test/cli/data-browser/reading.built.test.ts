@@ -280,7 +280,7 @@ describe('a request', () => {
   it('needs the token for every call', async () => {
     const { ui } = await start();
     const names =
-      'status catalog count reread row preview save previewRevert revert dismiss sizes storage space health tree table valueLog rows download';
+      'status catalog count reread row preview save previewRevert revert dismiss sizes storage space health tree table checkTables valueLog rows download';
     for (const name of names.split(' ')) {
       expect(await statusOf(ui, `/api/${name}`, {}), name).toBe(401);
       expect(await statusOf(ui, `/api/${name}`, { authorization: `Bearer ${ui.token}x` }), name).toBe(401);

@@ -1,7 +1,7 @@
 /** Drives the view of the tree in Chromium: its history, its panel, corrupt and encrypted workdirs, and a store. */
 
 import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import type { Locator, Page } from 'playwright-core';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { open } from '../../../src/index.js';
@@ -179,6 +179,68 @@ describe.runIf(hasChromium())('the tree of nokv ui', () => {
     await sees(later, 'The history ends before the corrupt edit');
     await sees(later, 'The rows cannot be read');
     expect(await blocks(later, 'L0').count()).toBe(2);
+  });
+
+  it('counts the values in the value log for their tables and levels', async () => {
+    const workdir = join(temporaryDirectory(), 'data');
+    const db = await open(workdir, { autoCompaction: false });
+    for (const operations of [puts(0, 20, 100_000), puts(100, 400)]) {
+      await db.batch(operations);
+      await db.flush();
+    }
+    await db.close();
+    const page = await visitTree(workdir);
+    await blocks(page, 'L0').first().waitFor();
+    expect(await page.locator('.level-head').innerText()).toMatch(/2\.0 MiB\s+9\d% in value log/);
+    const [large, small] = [await boxOf(blocks(page, 'L0').first()), await boxOf(blocks(page, 'L0').last())];
+    expect(large.height).toBeGreaterThan(small.height);
+    await page.getByRole('link', { name: 'Overview' }).click();
+    await page.getByRole('region', { name: 'Levels' }).getByRole('cell', { name: '2.0 MiB' }).waitFor();
+  });
+
+  it('checks all tables, marks the damaged one, and gives the advice of the commands', async () => {
+    const workdir = await writeHistory();
+    const [file] = tableFiles(workdir) as [string];
+    const page = await visitTree(workdir);
+    flipByte(file, 5000);
+    await click(page, 'Check all tables');
+    await blocks(page, 'L6', '.is-faulty').waitFor();
+    const { error } = JSON.parse(nokv(['sst', 'inspect', file, '--json']).stdout) as { error: { hint: string } };
+    await page.getByRole('alert').filter({ hasText: 'Files are missing or corrupt' }).getByText(error.hint).waitFor();
+    flipByte(file, 5000);
+    await click(page, 'Reload');
+    await blocks(page, 'L6', '.is-faulty').waitFor({ state: 'detached' });
+    await click(page, 'Check all tables');
+    await sees(page, 'The check has found no damage in 1 table');
+  });
+
+  it('drops the error of a missing table once the file is back', async () => {
+    const workdir = await writeHistory();
+    const [file] = tableFiles(workdir) as [string];
+    const bytes = readFileSync(file);
+    rmSync(file);
+    const page = await visitTree(workdir);
+    await sees(page, 'The rows cannot be read');
+    writeFileSync(file, bytes);
+    await click(page, 'Reload');
+    await expect.poll(() => page.getByRole('alert').count()).toBe(0);
+  });
+
+  it('names the last level of a table that has moved and was then compacted', async () => {
+    const workdir = join(temporaryDirectory(), 'data');
+    const db = await open(workdir, { l0CompactionTrigger: 1 });
+    await db.batch(puts(0, 400));
+    await db.flush();
+    const number = Number(basename(tableFiles(workdir)[0]!, '.sst'));
+    await expect.poll(() => db.stats().lsm.levels[0]?.tables).toBe(0);
+    await db.batch(deletes(100, 100));
+    await db.compact();
+    await db.close();
+    const page = await visit(`${(await startUi(['--workdir', workdir])).link}&tree&table=${number}`);
+    await panelOf(page).getByText('The database no longer has this table').waitFor();
+    expect(await panelOf(page).innerText()).toMatch(
+      /in L6[^]*entered L6\s+edit \d+, move[^]*left L6\s+edit \d+, compaction/,
+    );
   });
 
   it('counts the tables that the top row of a deep L0 joins', async () => {

@@ -61,7 +61,7 @@ async function browse(target: object, data: SkewedData) {
     return await Promise.all(
       PLACES.map(async (name) => {
         const own = live.filter(({ place }) => place === name);
-        const size = sizes.find(({ place }) => place.path.join() === name);
+        const size = sizes.find(({ place }) => place?.path.join() === name);
         const count = await ui.call('count', { query: queryOf(name === '' ? [] : [name]) });
         expect([count, size?.rows]).toEqual([{ rows: own.length, isExact: true }, own.length]);
         const stored = sumOf(data.versions.filter(({ place }) => place === name));

@@ -1,13 +1,15 @@
 /** Lists the places of a database or a cluster for the sidebar, and estimates their sizes for the overview. */
 
+import { nameOfFamily } from '../../../base/arguments/families.js';
 import type { Clock } from '../../../base/env.js';
 import { hasCode, NokvError } from '../../../base/errors.js';
 import type { UserRange } from '../../../base/key-range.js';
 import type { RangeEstimate } from '../../../engine/estimate/range-estimate.js';
 import { boundsOf, keyRangeOf } from '../../../engine/key-range.js';
+import { FAMILY_ELEMENTS } from '../../../engine/key.js';
 import { internalPrefixOf } from '../../../library/indexes/format/layout.js';
 import { isHead } from '../../../redis/rows/head.js';
-import { DATABASES, LOCAL_PARENT_ROWS, RESERVED_ROWS } from '../../../redis/rows/row-keys.js';
+import { DATABASES, ELEMENT_ROWS, LOCAL_PARENT_ROWS, RESERVED_ROWS } from '../../../redis/rows/row-keys.js';
 import {
   firstRows,
   type ListedCollection,
@@ -20,7 +22,7 @@ import { scanRows } from '../../../tools/row-store/export-rows.js';
 import type { RowStore } from '../../../tools/row-store/row-store.js';
 import { COLLECTIONS_MAX } from '../shared/limits.js';
 import type { Catalog, CatalogCollection, Place, PlaceSize } from '../shared/messages.js';
-import { exactRowsMax, indexSummaries, LOOSE_ROWS, measureRange, redisKeyRange } from './measures.js';
+import { exactRowsMax, type FamilyRange, indexSummaries, LOOSE_ROWS, measureRange, redisKeyRange } from './measures.js';
 import { problemOf } from './problem.js';
 
 /**
@@ -91,14 +93,14 @@ async function hasRedisTypes(store: RowStore): Promise<boolean> {
 
 /**
  * Measures the places of the catalog, and returns the largest first. Database 0 of Redis counts as the rows outside
- * collections.
+ * collections. The elements of large Redis values have one size for all databases, because their keys may name none.
  */
 export async function readSizes(store: RowStore, clock: Clock, signal: AbortSignal): Promise<PlaceSize[]> {
   const { collections, hasLooseRows, redisDatabases: databases, denial } = await readCatalog(store, signal);
   if (denial !== undefined) throw new NokvError('NOKV_DENIED', denial.message, denial);
   const sizes: PlaceSize[] = [];
   let uncounted = COUNTS_MAX * exactRowsMax(store);
-  const measure = async (range: UserRange): Promise<RangeEstimate> => {
+  const measure = async (range: FamilyRange): Promise<RangeEstimate> => {
     await clock.nextTurn();
     signal.throwIfAborted();
     const countedMax = Math.min(uncounted, exactRowsMax(store));
@@ -123,5 +125,10 @@ export async function readSizes(store: RowStore, clock: Clock, signal: AbortSign
   }
   if (hasLooseRows) await add({ path: [] }, LOOSE_ROWS);
   for (const redis of databases) if (redis > 0) await add({ path: [], redis }, redisKeyRange(redis));
+  if (databases.length > 0) {
+    const local = { start: undefined, end: undefined, columnFamily: nameOfFamily(FAMILY_ELEMENTS) };
+    const rowBytes = (await measure(ELEMENT_ROWS)).bytes + (await measure(local)).bytes;
+    if (rowBytes > 0) sizes.push({ place: undefined, rows: 0, rowBytes, indexBytes: 0 });
+  }
   return sizes.sort((a, b) => b.rowBytes + b.indexBytes - a.rowBytes - a.indexBytes);
 }

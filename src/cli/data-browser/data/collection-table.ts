@@ -28,7 +28,7 @@ import type { Place, PlaceInfo, Query, RowCount } from '../shared/messages.js';
 import { guessEncodings } from './guess-encodings.js';
 import { indexRangeOf } from './index-query.js';
 import { countRange, estimateRange, exactRowsMax, indexSummaries } from './measures.js';
-import { readingsOf, storedReading } from './readings.js';
+import { readingsOf, storedReading, strictJson } from './readings.js';
 import { type FoundRow, rangeFrom, type Selection, type ShownValue, type Start } from './table.js';
 import type { Table } from './table.js';
 import { jsonKeyText, plainValue, tooLarge } from './value-text.js';
@@ -145,6 +145,10 @@ export class CollectionTable implements Table {
     return false;
   }
 
+  #hasKeyBetween(fromJson: string, toJson: string): Promise<boolean> {
+    return this.#hasKey({ gte: Buffer.from(fromJson), lt: Buffer.from(toJson) });
+  }
+
   #mustBeDefined(): DefinedRows {
     if (this.#defined !== undefined) return this.#defined;
     throw new NokvError('NOKV_NOT_FOUND', 'Cannot use an index: the collection is not defined', {
@@ -188,9 +192,26 @@ export class CollectionTable implements Table {
     if (this.info.keyEncoding !== 'ordered') return this.parseKey(text);
     const json = await storedReading(text, {
       hasValue: (value) => this.#hasKey({ prefix: Buffer.from(value) }),
-      hasBetween: (from, to) => this.#hasKey({ gte: Buffer.from(from), lt: Buffer.from(to) }),
+      hasBetween: (from, to) => this.#hasKeyBetween(from, to),
     });
     return this.parseKey(json);
+  }
+
+  /**
+   * Like `parseKey`, for the key of a new row. It refuses a bare word that the stored keys give another type, such as
+   * 1001 among texts, because the application would never find that row. @throws (rejects) NokvError NOKV_INVALID
+   */
+  async parseNewKey(text: string): Promise<Uint8Array> {
+    const id = this.parseKey(text);
+    if (!this.view.isKeyJson || /^\s*["[{]/.test(text)) return id;
+    const stored = await storedReading(text, {
+      hasValue: async (json) => (await this.get(this.parseKey(json))) !== undefined,
+      hasBetween: async (from, to) => this.info.keyEncoding === 'ordered' && this.#hasKeyBetween(from, to),
+    });
+    if (stored === strictJson(text)) return id;
+    throw new NokvError('NOKV_INVALID', `Cannot use the key ${text}: the stored keys have another type`, {
+      hint: `Write ${stored} for a key of their type. "nokv put" stores a key of any type`,
+    });
   }
 
   /** Returns the id of a key that is written as on the command line. @throws NokvError NOKV_INVALID */

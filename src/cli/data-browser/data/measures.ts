@@ -5,6 +5,7 @@ import { MIB } from '../../../base/limits.js';
 import { COLLECTIONS_MARK } from '../../../base/rows/collection-key.js';
 import type { RangeEstimate } from '../../../engine/estimate/range-estimate.js';
 import { boundsOf, keyRangeOf } from '../../../engine/key-range.js';
+import type { RowRange } from '../../../engine/requests.js';
 import type { DefinedRows } from '../../../library/indexes/defined-rows.js';
 import { rowKeyOf } from '../../../redis/rows/row-keys.js';
 import { DbRows } from '../../../tools/row-store/db-rows.js';
@@ -24,22 +25,30 @@ const READ_BYTES_MAX = 16 * MIB;
 
 export const LOOSE_ROWS: UserRange = { start: undefined, end: COLLECTIONS_MARK };
 
+/** A range in the default column family, unless it names another. */
+export type FamilyRange = UserRange & Pick<RowRange, 'columnFamily'>;
+
+const optionsOf = ({ columnFamily, ...range }: FamilyRange): RowRange => ({
+  ...boundsOf(range),
+  ...(columnFamily !== undefined && { columnFamily }),
+});
+
 interface Measured {
   estimate(range: object): RangeEstimate | Promise<RangeEstimate>;
   count(range: object, options: { readonly signal: AbortSignal }): Promise<number>;
 }
 
-export async function estimateRange(store: RowStore, range: UserRange): Promise<RangeEstimate> {
+export async function estimateRange(store: RowStore, range: FamilyRange): Promise<RangeEstimate> {
   if (isEmptyRange(range)) return { rows: 0, bytes: 0 };
-  return ((await placeOf(store)) as Measured).estimate(boundsOf(range));
+  return ((await placeOf(store)) as Measured).estimate(optionsOf(range));
 }
 
-export async function countRange(store: RowStore, range: UserRange, signal: AbortSignal): Promise<RowCount> {
+export async function countRange(store: RowStore, range: FamilyRange, signal: AbortSignal): Promise<RowCount> {
   if (isEmptyRange(range)) return { rows: 0, isExact: true };
   const { rows } = await estimateRange(store, range);
   if (rows > exactRowsMax(store)) return { rows, isExact: false };
   const place = (await placeOf(store)) as Measured;
-  return { rows: await place.count(boundsOf(range), { signal }), isExact: true };
+  return { rows: await place.count(optionsOf(range), { signal }), isExact: true };
 }
 
 /**
@@ -50,21 +59,21 @@ export async function countRange(store: RowStore, range: UserRange, signal: Abor
  */
 export async function measureRange(
   store: RowStore,
-  range: UserRange,
+  range: FamilyRange,
   countedMax: number,
   signal: AbortSignal,
 ): Promise<RangeEstimate> {
   const estimate = await estimateRange(store, range);
   if (estimate.rows > countedMax) return estimate;
-  if (store instanceof DbRows && !isEmptyRange(range)) return store.measure(boundsOf(range), signal);
+  if (store instanceof DbRows && !isEmptyRange(range)) return store.measure(optionsOf(range), signal);
   let [rows, bytes] = [0, 0];
-  for await (const page of store.scan(boundsOf(range))) {
+  for await (const page of store.scan(optionsOf(range))) {
     rows += page.length;
     bytes += page.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
     signal.throwIfAborted();
     const last = page.at(-1);
     if (bytes < READ_BYTES_MAX || last === undefined) continue;
-    const rest = await estimateRange(store, intersectRanges(range, keyRangeOf({ gt: last.key })));
+    const rest = await estimateRange(store, { ...range, ...intersectRanges(range, keyRangeOf({ gt: last.key })) });
     return { rows: (await countRange(store, range, signal)).rows, bytes: bytes + rest.bytes };
   }
   return { rows, bytes };

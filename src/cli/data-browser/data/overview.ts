@@ -82,7 +82,7 @@ function summedLevels(stats: readonly ShownStats[]): Level[] {
     return {
       level,
       tables: own.reduce((sum, { tables }) => sum + tables, 0),
-      bytes: own.reduce((sum, { size_bytes: bytes }) => sum + bytes, 0),
+      bytes: own.reduce((sum, one) => sum + one.size_bytes + one.value_bytes, 0),
     };
   });
 }

@@ -93,7 +93,7 @@ export class RowEditor {
   preview(edit: Edit): Promise<Preview> {
     return this.#target.read(async (store) => {
       const table = await tableToEdit(store, edit.place);
-      const key = table.storedKey(idOf(table, edit));
+      const key = table.storedKey(await idOf(table, edit));
       const current = 'id' in edit.row ? await store.get(key) : undefined;
       const value = storedValue(table, key, edit) ?? new Uint8Array(0);
       const row = { key, value, expiresAt: this.#expiryOf(edit, current) };
@@ -112,7 +112,7 @@ export class RowEditor {
   save(edit: Edit): Promise<LastEdit> {
     return this.#serially(async (store) => {
       const table = await tableToEdit(store, edit.place);
-      const id = idOf(table, edit);
+      const id = await idOf(table, edit);
       const key = table.storedKey(id);
       const value = storedValue(table, key, edit);
       const next: Change['next'] = (current) => {
@@ -218,8 +218,8 @@ async function tableToEdit(store: RowStore, place: Place): Promise<CollectionTab
   });
 }
 
-function idOf(table: CollectionTable, { row }: Edit): Uint8Array {
-  const id = 'id' in row ? decodeId(row.id) : table.parseKey(row.key);
+async function idOf(table: CollectionTable, { row }: Edit): Promise<Uint8Array> {
+  const id = 'id' in row ? decodeId(row.id) : await table.parseNewKey(row.key);
   if (id.length > 0) return id;
   throw new NokvError('NOKV_INVALID', 'Cannot save: the key is empty', { hint: 'Give a key' });
 }

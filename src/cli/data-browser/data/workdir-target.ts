@@ -15,6 +15,7 @@ import { readTableHistory } from '../../../tools/diagnose/inspect/table-history.
 import { DbRows } from '../../../tools/row-store/db-rows.js';
 import { refreshFully } from '../../../tools/row-store/refresh.js';
 import type { RowStore } from '../../../tools/row-store/row-store.js';
+import { refineCorruptionHint } from '../../command/corruption-hint.js';
 import type { Problem } from '../shared/messages.js';
 import { problemOf } from './problem.js';
 import type { Target } from './target.js';
@@ -91,6 +92,7 @@ export class WorkdirTarget implements Target {
     } catch (error) {
       const isOfFile = error instanceof CorruptionError || error instanceof IoError;
       if (!isOfFile || !hasHistory(target.name)) throw error;
+      await refineCorruptionHint(error);
       target.startProblem = problemOf(error);
     }
     return target;

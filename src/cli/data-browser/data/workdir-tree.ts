@@ -11,7 +11,8 @@ import { CLUSTER, readMode } from '../../../engine/files/mode-file.js';
 import type { ValueLogReport } from '../../../engine/inspect/value-log-report.js';
 import { encodeKey, FAMILY_DEFAULT, REGION_FAMILIES } from '../../../engine/key.js';
 import type { VersionEdit } from '../../../engine/manifest/version-edit.js';
-import type { TableMeta } from '../../../engine/sst/table-meta.js';
+import { type TableMeta, valueLogBytes } from '../../../engine/sst/table-meta.js';
+import { adviseOnCorruption } from '../../../tools/diagnose/inspect/corruption-advice.js';
 import { type EncodedRange, KeyAxis } from '../../../tools/diagnose/inspect/key-axis.js';
 import {
   type Placement,
@@ -20,9 +21,10 @@ import {
   type TableHistory,
 } from '../../../tools/diagnose/inspect/table-history.js';
 import { formatRange } from '../../format/key-format.js';
+import { regionsText } from '../../reports/findings-text.js';
 import { segmentsRemark, verdictMeanings } from '../../reports/segment-table.js';
 import { tableFacts } from '../../reports/table-facts.js';
-import type { TableDetail, Tree, TreeEdit, TreeTable, ValueLog } from '../shared/tree-messages.js';
+import type { Damage, TableCheck, TableDetail, Tree, TreeEdit, TreeTable, ValueLog } from '../shared/tree-messages.js';
 import { problemOf } from './problem.js';
 
 /** Ten digits tell the bounds of millions of tables apart, and halve the text of a position. */
@@ -68,7 +70,8 @@ export class WorkdirTree {
       level,
       added,
       removed,
-      bytes: meta.bytes,
+      bytes: meta.bytes + valueLogBytes(meta),
+      valueBytes: valueLogBytes(meta),
       entries: meta.entries,
       deletes: meta.tombstones,
       rangeDeletes: meta.rangeTombstones,
@@ -86,7 +89,7 @@ export class WorkdirTree {
       regionsFault: regions.fault,
       positions: axis.positions.map((at) => Math.round(at * POSITION_STEPS) / POSITION_STEPS),
       keys: axis.positions.map((_, index) => axis.labelOf(index)),
-      faults: faultLines(faults),
+      ...(await this.#damageOf(faults)),
       isCutShort: faultOf.has(manifest),
     };
   }
@@ -127,7 +130,35 @@ export class WorkdirTree {
     if (placement === undefined) return null;
     const { table, isRemoved, findings } = await readPlacedTable(this.#workdir, placement, signal);
     const facts = tableFacts(table, formatRange(table.key_range, 'auto', false));
-    return { name: tableName(number), facts, isRemoved, faults: faultLines(findings) };
+    return { name: tableName(number), facts, isRemoved, ...(await this.#damageOf(findings)) };
+  }
+
+  /** Skips the tables that a writer removes meanwhile. @throws (rejects) as `table` */
+  async check(signal: AbortSignal): Promise<TableCheck> {
+    const damaged: Record<number, string> = {};
+    const all: Finding[] = [];
+    let tables = 0;
+    for (const placement of this.#history().placements.filter(({ removed }) => removed === undefined)) {
+      signal.throwIfAborted();
+      const { isRemoved, findings } = await readPlacedTable(this.#workdir, placement, signal);
+      if (!isRemoved) tables++;
+      for (const finding of findings.filter(isFault)) {
+        damaged[placement.meta.fileNumber] ??= finding.what;
+        all.push(finding);
+      }
+    }
+    return { tables, damaged, ...(await this.#damageOf(all)) };
+  }
+
+  async #damageOf(findings: readonly Finding[]): Promise<Damage> {
+    const faults = faultLines(findings);
+    const usualHint = (code: NokvError['code']): string => new NokvError(code, '').hint;
+    if (faults.length === 0) return { faults, advice: '' };
+    if (findings.filter(isFault).every(({ kind }) => kind === 'format')) {
+      return { faults, advice: usualHint('NOKV_FORMAT') };
+    }
+    const { hint, regions } = await adviseOnCorruption({ workdir: this.#workdir }, findings);
+    return { faults, advice: regionsText(regions) + (hint ?? usualHint('NOKV_CORRUPTION')) };
   }
 }
 

@@ -46,7 +46,7 @@ export function App(): JSX.Element {
           <RowsPage key={placeId(view.query.place)} {...{ view, navigate }} {...shared} onReload={onVisit} />
         )}
         {view.page === 'overview' && <OverviewPage {...shared} />}
-        {view.page === 'tree' && <TreePage {...{ view, navigate, menu, rowsProblem }} />}
+        {view.page === 'tree' && <TreePage {...{ view, navigate, menu, rowsProblem }} onReload={onVisit} />}
         {view.page === 'start' && <StartPage {...{ status, catalog, navigate, menu, onChanged }} />}
       </main>
     </div>

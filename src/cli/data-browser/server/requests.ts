@@ -78,6 +78,7 @@ const SCHEMAS: { readonly [N in keyof Routes]: v.GenericSchema<unknown, RequestO
   health: v.object({ isThorough: v.boolean() }),
   tree: nothing,
   table: v.object({ number: integer(0, Number.MAX_SAFE_INTEGER) }),
+  checkTables: nothing,
   valueLog: nothing,
   rows: v.object({ query, anchor, limit: integer(1, PAGE_ROWS) }),
   download: v.object({ query }),

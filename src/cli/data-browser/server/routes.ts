@@ -64,6 +64,7 @@ export class Routes {
       health: ({ isThorough }, signal) => overview.health(isThorough, signal),
       tree: () => this.#tree().read(),
       table: ({ number }, signal) => this.#tree().table(number, signal),
+      checkTables: (_, signal) => this.#tree().check(signal),
       valueLog: async (_, signal) => valueLogOf(await overview.valueLog(signal)),
     };
   }

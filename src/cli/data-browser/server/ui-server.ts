@@ -12,6 +12,7 @@ import type { Clock } from '../../../base/env.js';
 import { KIB } from '../../../base/limits.js';
 import { closeServer, listen } from '../../../env/net/http-listener.js';
 import { newToken } from '../../../env/shared-secret.js';
+import { refineCorruptionHint } from '../../command/corruption-hint.js';
 import { problemOf } from '../data/problem.js';
 import { REQUEST_BYTES_MAX } from '../shared/limits.js';
 import type { Problem } from '../shared/messages.js';
@@ -96,6 +97,7 @@ export class UiServer {
       await this.#answer(exchange);
     } catch (error) {
       if (exchange.signal.aborted) return;
+      await refineCorruptionHint(error);
       const problem = problemOf(error);
       if (exchange.hasBegun) exchange.end(`${JSON.stringify({ problem })}\n`);
       else exchange.json(problem.code === 'NOKV_INTERNAL' ? 500 : 400, { problem });

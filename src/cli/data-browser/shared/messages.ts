@@ -1,6 +1,6 @@
 /** The messages between the page and its server. server/requests.ts validates the requests. */
 
-import type { TableDetail, Tree, ValueLog } from './tree-messages.js';
+import type { TableCheck, TableDetail, Tree, ValueLog } from './tree-messages.js';
 
 export type EncodingName = 'bytes' | 'utf8' | 'json' | 'msgpack' | 'object' | 'ordered';
 
@@ -215,7 +215,8 @@ export interface RowCount {
 
 /** The estimated size of a place before compression. */
 export interface PlaceSize {
-  readonly place: Place;
+  /** Undefined for the elements of large Redis values, which are stored apart from their keys. */
+  readonly place: Place | undefined;
   readonly rows: number;
   readonly rowBytes: number;
   readonly indexBytes: number;
@@ -224,6 +225,7 @@ export interface PlaceSize {
 export interface Level {
   readonly level: number;
   readonly tables: number;
+  /** The size of the tables, and of their values in the value log. */
   readonly bytes: number;
 }
 
@@ -319,6 +321,8 @@ export interface Calls {
   tree(request: object): Tree;
   /** The result is null if the manifest does not mention the table. */
   table(request: { number: number }): TableDetail | null;
+  /** Reads and verifies every block of the current tables. */
+  checkTables(request: object): TableCheck;
   valueLog(request: object): ValueLog;
 }
 

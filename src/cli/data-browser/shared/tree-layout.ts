@@ -33,12 +33,13 @@ export const overlap = (a: Span, b: Span): boolean => a.lower < b.upper && b.low
 export const isPresent = ({ added, removed = Infinity }: TreeTable, edit: number): boolean =>
   added <= edit && edit < removed;
 
-export type Totals = Pick<TreeTable, 'bytes' | 'entries' | 'deletes' | 'rangeDeletes'>;
+export type Totals = Pick<TreeTable, 'bytes' | 'valueBytes' | 'entries' | 'deletes' | 'rangeDeletes'>;
 
 export function totalsOf(tables: readonly TreeTable[]): Totals {
-  const totals = { bytes: 0, entries: 0, deletes: 0, rangeDeletes: 0 };
+  const totals = { bytes: 0, valueBytes: 0, entries: 0, deletes: 0, rangeDeletes: 0 };
   for (const table of tables) {
     totals.bytes += table.bytes;
+    totals.valueBytes += table.valueBytes;
     totals.entries += table.entries;
     totals.deletes += table.deletes;
     totals.rangeDeletes += table.rangeDeletes;

@@ -16,7 +16,10 @@ export interface TreeTable extends Span {
   /** The indexes of the edits that added the table to the level, and removed it. */
   readonly added: number;
   readonly removed?: number | undefined;
+  /** The size of the file, and of the table's values in the value log. */
   readonly bytes: number;
+  /** The part of `bytes` that lies in the value log. */
+  readonly valueBytes: number;
   readonly entries: number;
   readonly deletes: number;
   readonly rangeDeletes: number;
@@ -37,8 +40,15 @@ export interface TreeRegion extends Span {
   readonly id: number;
 }
 
+export interface Damage {
+  /** One line for each corrupt or missing file. */
+  readonly faults: readonly string[];
+  /** The hint that the commands print for these faults. It is empty if there are none. */
+  readonly advice: string;
+}
+
 /** The history of the levels, since the manifest was created or last rewritten. */
-export interface Tree {
+export interface Tree extends Damage {
   /** The name of the manifest's file. */
   readonly manifest: string;
   /**
@@ -54,20 +64,24 @@ export interface Tree {
   /** The position of each bound on the key axis, ascending from 0 to 1, and its key. */
   readonly positions: readonly number[];
   readonly keys: readonly string[];
-  /** One line for each corrupt or missing file. */
-  readonly faults: readonly string[];
   /** True if corruption hides the later edits. */
   readonly isCutShort: boolean;
 }
 
 /** What `sst inspect` knows. */
-export interface TableDetail {
+export interface TableDetail extends Damage {
   readonly name: string;
   /** Pairs of a label and a text. */
   readonly facts: readonly (readonly [string, string])[];
   /** True if the database no longer has the table, so that only the facts in the manifest are known. */
   readonly isRemoved: boolean;
-  readonly faults: readonly string[];
+}
+
+export interface TableCheck extends Damage {
+  /** The number of tables that were read. */
+  readonly tables: number;
+  /** The first fault of each damaged table, by its number. */
+  readonly damaged: Readonly<Record<number, string>>;
 }
 
 export interface Segment {

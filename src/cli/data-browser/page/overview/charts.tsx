@@ -50,11 +50,9 @@ export function PlaceSizes({ sizes }: { readonly sizes: readonly PlaceSize[] }):
         <tbody>
           {sizes.slice(0, shown).map(({ place, rows, rowBytes, indexBytes }) => (
             <tr>
-              <th>
-                <a href={hashOf(viewOf(place))}>{placeName(place)}</a>
-              </th>
+              <th>{place ? <a href={hashOf(viewOf(place))}>{placeName(place)}</a> : 'Elements of Redis keys'}</th>
               <Bar parts={[rowBytes, indexBytes]} whole={whole} />
-              <td class="numeric">{countText(rows)}</td>
+              <td class="numeric">{place ? countText(rows) : '–'}</td>
               <td class="numeric">{bytesText(rowBytes)}</td>
               <td class="numeric">{indexBytes === 0 ? '–' : bytesText(indexBytes)}</td>
             </tr>

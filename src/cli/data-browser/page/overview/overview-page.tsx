@@ -69,7 +69,9 @@ export function OverviewPage({ status, menu }: OverviewProps): JSX.Element {
         )}
         <Card
           title="Levels"
-          note={isWorkdir ? 'Rows sink from L0 as they are compacted' : 'The sums over all stores'}
+          note={
+            isWorkdir ? 'Tables with their values in the value log' : 'The sums over all stores, with the value log'
+          }
           loaded={storage}
           waiting="Reading the levels"
         >
@@ -117,7 +119,7 @@ function Tiles(props: {
   const free = storage?.freeBytes ?? undefined;
   const tiles: (readonly [string, string | undefined])[] = [
     ['Rows, estimated', rows === undefined ? undefined : countText(Number(rows.toPrecision(3)))],
-    ['Collections', sizes && countText(sizes.filter(({ place }) => place.path.length > 0).length)],
+    ['Collections', sizes && countText(sizes.filter(({ place }) => (place?.path.length ?? 0) > 0).length)],
     props.isWorkdir
       ? ['On disk', space && bytesText(space.total_bytes)]
       : ['Stores', storage?.cluster && countText(storage.cluster.stores.length)],

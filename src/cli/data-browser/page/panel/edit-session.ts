@@ -49,6 +49,12 @@ export interface EditSession extends EditState {
   readonly rebase: () => void;
 }
 
+export interface EditEvents {
+  readonly onSaved: (edit: LastEdit) => void;
+  /** Called when a save finds that the row which the page shows is out of date. */
+  readonly onConflict: () => void;
+}
+
 /** A save whose response is lost may still have been written. */
 const LOST_RESPONSE: Problem = {
   ...UNREACHABLE,
@@ -116,23 +122,26 @@ function firstState({ row }: Intent, { valueEncoding }: Place): EditState {
  * The fields that the user has not touched get their current values, so the edit does not undo the other writer's
  * change.
  */
-function rebased({ base, current, form, text, expiry, replacements }: EditState): Partial<EditState> {
+function rebased(state: EditState): Partial<EditState> {
+  const { base, current, form, text, expiry, replacements } = state;
   const next = { base: current ?? undefined, current: undefined, problem: undefined };
   if (!base) return next;
   if (!current) return { ...next, expiresAt: base.expiresAt > Date.now() ? base.expiresAt : 0 };
   const ofExpiry = expiry !== undefined && current.expiresAt !== base.expiresAt ? ['the expiry'] : [];
+  // The edit still replaces the changes that it has met in an earlier conflict.
+  const replacing = (names: readonly string[]): string[] => [...new Set([...state.overwritten, ...names, ...ofExpiry])];
   if (current.form === form && text === editableText(base)) {
     return {
       ...next,
       text: editableText(current),
-      overwritten: ofExpiry,
+      overwritten: replacing([]),
       replacements: replacements + 1,
     };
   }
   if (!isJson(form) || current.form !== form) {
     return {
       ...next,
-      overwritten: current.text === base.text ? ofExpiry : [WHOLE_VALUE, ...ofExpiry],
+      overwritten: replacing(current.text === base.text ? [] : [WHOLE_VALUE]),
     };
   }
   try {
@@ -147,7 +156,7 @@ function rebased({ base, current, form, text, expiry, replacements }: EditState)
   return {
     ...next,
     text: prettyJson(json),
-    overwritten: [...overwritten, ...ofExpiry],
+    overwritten: replacing(overwritten),
     replacements: replacements + 1,
   };
 }
@@ -170,7 +179,7 @@ export function useEditSession(
   shownPlace: Place,
   chosen: Place,
   intent: Intent,
-  onSaved: (edit: LastEdit) => void,
+  { onSaved, onConflict }: EditEvents,
 ): EditSession {
   // The text keeps the encodings in which it was written, even if the table makes another guess.
   const [[place, first]] = useState(() => [shownPlace, firstState(intent, shownPlace)] as const);
@@ -216,6 +225,7 @@ export function useEditSession(
       if (problem.code !== 'NOKV_CHANGED' || base === undefined) {
         return { problem: problem === UNREACHABLE ? LOST_RESPONSE : problem };
       }
+      onConflict();
       const current = await call('row', { place, id: base.id });
       return current?.revision === base.revision ? { problem } : { current };
     }

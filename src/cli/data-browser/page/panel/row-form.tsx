@@ -2,10 +2,17 @@
 
 import type { JSX } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
-import type { LastEdit, Place, PlaceInfo, RowDetail } from '../../shared/messages.js';
+import type { Place, PlaceInfo, RowDetail } from '../../shared/messages.js';
 import { Button, Notice, ProblemNotice } from '../controls.js';
 import { CodeEditor } from './code-editor.js';
-import { editableExpiry, type EditSession, type Intent, isJson, useEditSession } from './edit-session.js';
+import {
+  editableExpiry,
+  type EditEvents,
+  type EditSession,
+  type Intent,
+  isJson,
+  useEditSession,
+} from './edit-session.js';
 import { EncodingCheck } from './encoding-check.js';
 import { RowDifference } from './row-difference.js';
 import { expiryText } from './value-view.js';
@@ -21,21 +28,20 @@ const HELP = {
   bytes: 'Each byte is two hexadecimal digits.',
 } as const;
 
-interface FormProps {
+interface FormProps extends EditEvents {
   readonly place: Place;
   /** The place with only the encodings that the user has chosen. */
   readonly chosen: Place;
   readonly info: PlaceInfo;
   readonly intent: Intent;
-  readonly onSaved: (edit: LastEdit) => void;
   readonly onCancel: () => void;
 }
 
 const isSameRow = (a: RowDetail, b: RowDetail): boolean =>
   a.text === b.text && a.form === b.form && a.expiresAt === b.expiresAt;
 
-export function RowForm({ place, chosen, info, intent, onSaved, onCancel }: FormProps): JSX.Element {
-  const session = useEditSession(place, chosen, intent, onSaved);
+export function RowForm({ place, chosen, info, intent, onCancel, ...events }: FormProps): JSX.Element {
+  const session = useEditSession(place, chosen, intent, events);
   const { base, preview, current, problem, isBusy, set } = session;
   const isDelete = intent.kind === 'delete';
   const isReview = isDelete || preview !== undefined;

@@ -81,7 +81,16 @@ export function RowPanel({ view, place, info, status, version, navigate, onChang
   const edit = lastEditIn(status, place);
   const title = isNew ? 'New row' : (intent?.row?.key ?? row?.key ?? 'Row');
   const body = (): JSX.Element => {
-    if (intent) return <RowForm {...{ place, info, intent, onSaved }} chosen={view.query.place} onCancel={cancel} />;
+    if (intent) {
+      return (
+        <RowForm
+          {...{ place, info, intent, onSaved }}
+          chosen={view.query.place}
+          onCancel={cancel}
+          onConflict={onChanged}
+        />
+      );
+    }
     if (problem) return <Failed problem={problem} onRetry={retry} />;
     if (row === undefined) return <Blank title="Loading the row" />;
     if (row === null) return <Blank icon="search" title="This row does not exist" text={GONE} />;

@@ -1,7 +1,7 @@
 /** The controls that order and narrow the rows. Each applies when the user presses Enter. */
 
-import type { JSX } from 'preact';
-import { useRef, useState } from 'preact/hooks';
+import { createContext, type JSX } from 'preact';
+import { useContext, useRef, useState } from 'preact/hooks';
 import { ENCODINGS } from '../../shared/encodings.js';
 import type { EncodingName, IndexSummary, PlaceInfo } from '../../shared/messages.js';
 import { Button, fieldOf, Icon } from '../controls.js';
@@ -14,6 +14,9 @@ interface ControlProps {
   readonly info: PlaceInfo | undefined;
   readonly navigate: Navigate;
 }
+
+/** Identifies the query that the table shows. */
+const AppliedQuery = createContext('');
 
 export function Toolbar(props: ControlProps & { readonly columns: readonly string[] }): JSX.Element {
   const { view, info, navigate, columns } = props;
@@ -28,44 +31,52 @@ export function Toolbar(props: ControlProps & { readonly columns: readonly strin
   };
   return (
     <div class="toolbar">
-      <div class="controls">
-        <Order {...props} />
-        {query.index === undefined ? (
-          <KeyField {...props} />
-        ) : (
-          index && (
-            <>
-              <IndexValues {...props} index={index} />
-              <IndexRange {...props} index={index} />
-            </>
-          )
-        )}
-        <form class="group search" role="search" onSubmit={find}>
-          <Icon name="search" />
-          <TextField
-            inputRef={search}
-            label="Search text"
-            value={query.text}
-            onClear={() => navigate(withQuery(view, { text: '' }))}
-          />
-        </form>
-        <Button label="Filter" icon="filter" onClick={() => setDraft('')} />
-        {info && !info.isDefined && query.place.redis === undefined && <Encodings {...props} info={info} />}
-      </div>
+      <AppliedQuery.Provider value={JSON.stringify(query)}>
+        <div class="controls">
+          <Order {...props} />
+          {query.index === undefined ? (
+            <KeyField {...props} />
+          ) : (
+            index && (
+              <>
+                <IndexValues {...props} index={index} />
+                <IndexRange {...props} index={index} />
+              </>
+            )
+          )}
+          <form class="group search" role="search" onSubmit={find}>
+            <Icon name="search" />
+            <TextField
+              inputRef={search}
+              label="Search text"
+              value={query.text}
+              onClear={() => navigate(withQuery(view, { text: '' }))}
+            />
+          </form>
+          <Button label="Filter" icon="filter" onClick={() => setDraft('')} />
+          {info && !info.isDefined && query.place.redis === undefined && <Encodings {...props} info={info} />}
+          <span class="pending-hint soft">Press Enter to apply</span>
+        </div>
+      </AppliedQuery.Provider>
       <Conditions {...{ view, navigate, columns, draft, setDraft }} />
     </div>
   );
 }
 
-/** An input that keeps the user's text until `value` changes. Emptying it takes effect at once. */
+/**
+ * An input that marks the user's text until it is applied, and drops it when `value` or the query changes. Emptying it
+ * takes effect at once.
+ */
 function TextField(props: {
   readonly label: string;
   readonly value: string;
   readonly inputRef?: { current: HTMLInputElement | null };
   readonly onClear: () => void;
 }): JSX.Element {
-  const [typed, setTyped] = useState({ over: props.value, text: props.value });
-  if (typed.over !== props.value) setTyped({ over: props.value, text: props.value });
+  const over = useContext(AppliedQuery) + props.value;
+  const [typed, setTyped] = useState({ over, text: props.value });
+  if (typed.over !== over) setTyped({ over, text: props.value });
+  const shown = typed.over === over ? typed.text : props.value;
   return (
     <input
       ref={props.inputRef ?? null}
@@ -75,9 +86,10 @@ function TextField(props: {
       spellcheck={false}
       aria-label={props.label}
       placeholder={props.label}
-      value={typed.over === props.value ? typed.text : props.value}
+      class={shown === props.value ? '' : 'is-pending'}
+      value={shown}
       onInput={({ currentTarget: { value: text } }) => {
-        setTyped({ over: props.value, text });
+        setTyped({ over, text });
         if (text === '' && props.value !== '') props.onClear();
       }}
       onKeyDown={({ key, currentTarget }) => key === 'Escape' && currentTarget.value === '' && currentTarget.blur()}
@@ -115,8 +127,8 @@ function Order({ view, info, navigate }: ControlProps): JSX.Element {
 
 function KeyField({ view, navigate }: ControlProps): JSX.Element {
   const { query, anchor } = view;
-  const [chosen, choose] = useState<string>();
-  const mode = chosen ?? (query.prefix ? 'prefix' : 'key');
+  const [chosen, choose] = useState(query.prefix ? 'prefix' : 'key');
+  const mode = query.prefix ? 'prefix' : anchor.kind === 'key' ? 'key' : chosen;
   const value = query.prefix || (anchor.kind === 'key' ? anchor.at : '');
   const apply = (how: string, text: string): void => {
     const next = withQuery(view, { prefix: how === 'prefix' ? text : undefined });
@@ -206,7 +218,11 @@ function Encodings({ view, info, navigate }: ControlProps & { readonly info: Pla
               ? 'The application has recorded this encoding.'
               : 'This encoding is not recorded, so the page guesses it. Choose that of your application.'
           }
-          onChange={({ currentTarget }) => choose(part, currentTarget.value)}
+          onChange={({ currentTarget }) => {
+            choose(part, currentTarget.value);
+            // The choice shows once the table uses it, because the user may decline to discard an edit for it.
+            currentTarget.value = info[part];
+          }}
         >
           {ENCODINGS[part].map((name) => (
             <option value={name}>

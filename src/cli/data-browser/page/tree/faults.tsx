@@ -1,7 +1,7 @@
 /** Lists corrupt and missing files. */
 
 import type { ComponentChildren, JSX } from 'preact';
-import { Notice } from '../controls.js';
+import { Notice, sentence } from '../controls.js';
 import { useMore } from '../panel/value-view.js';
 
 const FAULTS_STEP = 3;
@@ -9,9 +9,10 @@ const FAULTS_STEP = 3;
 export function Faults(props: {
   readonly title: string;
   readonly faults: readonly string[];
+  readonly advice?: string | undefined;
   readonly children?: ComponentChildren;
 }): JSX.Element | null {
-  const { title, faults, children } = props;
+  const { title, faults, advice, children } = props;
   const [shown, more] = useMore(faults.length, FAULTS_STEP, 'problems');
   if (faults.length === 0) return null;
   return (
@@ -23,6 +24,7 @@ export function Faults(props: {
         ))}
       </ul>
       {more}
+      {advice && <p>{sentence(advice)}</p>}
     </Notice>
   );
 }

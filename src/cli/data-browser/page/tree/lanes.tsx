@@ -46,7 +46,7 @@ export function Level(
   const tables = history.filter((table) => isPresent(table, edit));
   const removed = history.filter((table) => table.removed === edit);
   const lanes = level === 0 ? lanesOf(tables) : [tables];
-  const { bytes, entries, deletes } = totalsOf(tables);
+  const { bytes, valueBytes, entries, deletes } = totalsOf(tables);
   const heightOf = (size: number): number =>
     TABLE_PIXELS_MIN + (TABLE_PIXELS_MAX - TABLE_PIXELS_MIN) * Math.sqrt(size / largest);
   const depth = lanes.reduce((sum, lane) => sum + heightOf(largestOf(lane)), 0);
@@ -67,6 +67,7 @@ export function Level(
         <strong>L{level}</strong>
         <span>{first ? counted(tables.length, 'table') : 'empty'}</span>
         {first && <span>{bytesText(bytes)}</span>}
+        {valueBytes > 0 && <span>{percentText(valueBytes / bytes)} in value log</span>}
         {deletes > 0 && <span>{percentText(deletes / entries)} deletes</span>}
       </button>
       <div class="lanes">
@@ -95,7 +96,7 @@ function tableBlock(
   height: number | undefined,
 ): JSX.Element {
   const { items, left, right } = block;
-  const { bytes, entries, deletes, rangeDeletes } = totalsOf(items);
+  const { bytes, valueBytes, entries, deletes, rangeDeletes } = totalsOf(items);
   const { number, fault } = items[0] as TreeTable;
   const isOne = items.length === 1;
   const classes = {
@@ -109,6 +110,7 @@ function tableBlock(
   const name = isOne ? `Table ${number}, ${bytesText(bytes)}` : amountText(items);
   const notes = [
     `${counted(entries, 'entry', 'entries')}, ${counted(deletes, 'delete')}`,
+    valueBytes > 0 && `${bytesText(valueBytes)} in the value log`,
     rangeDeletes > 0 && counted(rangeDeletes, 'range delete'),
     `${tree.keys[block.lower]} .. ${tree.keys[block.upper]}`,
     isOne && fault,

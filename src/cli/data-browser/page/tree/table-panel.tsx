@@ -53,7 +53,7 @@ export function TablePanel(props: PanelProps): JSX.Element {
       ) : (
         <div class="panel-body" tabIndex={0} role="group" aria-label="Properties">
           {problem && <ProblemNotice problem={problem} />}
-          {value && <Faults title="The table is missing or corrupt" faults={value.faults} />}
+          {value && <Faults title="The table is missing or corrupt" faults={value.faults} advice={value.advice} />}
           <Life {...props} table={table} />
           {value && <Properties detail={value} />}
           {!value && !problem && (
