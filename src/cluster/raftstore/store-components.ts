@@ -19,6 +19,7 @@ import { ClockExchange, storedTimeOffset } from './clock-exchange.js';
 import { AddressBook } from './cluster/address-book.js';
 import type { ClusterState } from './cluster/cluster-state.js';
 import type { Evaluators } from './execute/evaluator.js';
+import { AwakeClock } from './fitness/awake-clock.js';
 import { DiskSpace } from './fitness/disk-space.js';
 import { Fitness } from './fitness/fitness.js';
 import { type LogLimits, LogBudget, logLimitsFor } from './fitness/log-budget.js';
@@ -84,6 +85,7 @@ export class StoreComponents {
   readonly regions: Regions;
   readonly addressBook: AddressBook;
   readonly bootstrap: Bootstrap;
+  readonly awakeClock: AwakeClock;
   readonly syncer: LogSyncer;
   readonly repair: Repair;
   readonly env: Env;
@@ -172,6 +174,7 @@ export class StoreComponents {
     this.hibernation = this.#newHibernation();
     this.merges = new Merges({ clock, regions, joiner, destroyer, book, transport });
     this.applier = this.#newApplier();
+    this.awakeClock = new AwakeClock(clock, times.tickMs);
     this.syncer = this.#newSyncer();
     this.stall = this.#newStall();
     this.handover = new Handover({
@@ -361,6 +364,7 @@ export class StoreComponents {
   #newSyncer(): LogSyncer {
     return new LogSyncer({
       clock: this.env.clock,
+      awakeClock: this.awakeClock,
       log: this.log,
       respond: (peer, responses) => {
         this.loop.respond(peer, responses);
@@ -380,6 +384,7 @@ export class StoreComponents {
   #newStall(): WriteStall {
     return new WriteStall({
       env: this.env,
+      awakeClock: this.awakeClock,
       isSyncHung: () => this.syncer.isHung,
       isRotating: () => this.log.isRotating,
       placeError: () => this.log.checkPlace(),

@@ -22,6 +22,7 @@ import type { LogSyncer } from './lifecycle/log-syncer.js';
 import { receivePeerMessage } from './peer-messages.js';
 import type { Peer } from './peer.js';
 import type { StoreState } from './raft-loop.js';
+import { WAITS_TO_BE_ADDED } from './region/bootstrap-agreement.js';
 import { assertDisjoint } from './region/invariants.js';
 import type { Regions } from './regions.js';
 import { REJOIN_HINT } from './repair/corrupt-store.js';
@@ -118,10 +119,16 @@ export class Store implements StoreService {
     return this.#components.stall.reason;
   }
 
-  /** The state of the first pending replica, for the health check. Empty if no replica is pending. */
+  /**
+   * The state of a pending replica that fails the health check, or ''. A replica that waits to be added is only a
+   * placeholder, which stays for as long as its region lives on other stores. It counts only in a store that has no
+   * replica, and has given none away.
+   */
   get pendingStatus(): string {
-    const [waiting] = this.regions.pending.values();
-    return waiting === undefined ? '' : `${waiting.role}: ${waiting.problem}`;
+    const pending = [...this.regions.pending.values()];
+    const isUnused = this.regions.peers.size === 0 && pending.every(({ role }) => role !== 'removed');
+    const replica = pending.find(({ problem }) => isUnused || problem !== WAITS_TO_BE_ADDED);
+    return replica === undefined ? '' : `${replica.role}: ${replica.problem}`;
   }
 
   receive(fromStore: number, notes: readonly PeerMessage[]): void {
@@ -173,6 +180,7 @@ export class Store implements StoreService {
   #tick(): void {
     const { applier, destroyer, sender, receiver, stall, hibernation } = this.#components;
     const { clocks, db, handover, loop, merges, orphanedData, truncator } = this.#components;
+    this.#components.awakeClock.tick();
     if (checksInvariants(this.#env)) this.#checkInvariants();
     if (this.#failure !== '') return;
     this.addressBook.ban(this.regions.cluster.record.bannedStores);

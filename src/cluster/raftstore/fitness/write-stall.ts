@@ -4,7 +4,7 @@
  * new leaders. It only adds no more entries to its log.
  */
 
-import type { Env } from '../../../base/env.js';
+import type { Clock, Env } from '../../../base/env.js';
 import { lacksDescriptors, NokvError } from '../../../base/errors.js';
 import { unreadableFileOf } from '../../../engine/corruption/bad-sectors.js';
 import type { RaftLogStore } from '../../../raft/log/raft-log-store.js';
@@ -38,7 +38,9 @@ export function isTransient(error: unknown): error is NokvError {
 }
 
 export interface WriteStallHost {
-  readonly env: Pick<Env, 'clock' | 'fs' | 'log' | 'net'>;
+  readonly env: Pick<Env, 'fs' | 'log' | 'net'>;
+  /** The clock that measures how long a fault has lasted (awake-clock.ts). */
+  readonly awakeClock: Pick<Clock, 'monotonicMs'>;
   isSyncHung(): boolean;
   isRotating(): boolean;
   /** The result of `RaftLogStore.checkPlace`. */
@@ -63,7 +65,7 @@ export class WriteStall {
   #loggedMessage = '';
   /** A file that a request could not open for lack of descriptors. Each tick tries it again. */
   #unopenedPath: string | undefined;
-  /** The monotonic times of the last ticks without a rotation and without a lack of descriptors. */
+  /** The times of the last ticks without a rotation and without a lack of descriptors. */
   #notRotatingMs: number;
   #noShortageMs: number;
   #isRotationOverdue = false;
@@ -71,7 +73,7 @@ export class WriteStall {
 
   constructor(host: WriteStallHost) {
     this.#host = host;
-    this.#notRotatingMs = this.#noShortageMs = host.env.clock.monotonicMs();
+    this.#notRotatingMs = this.#noShortageMs = host.awakeClock.monotonicMs();
   }
 
   get #error(): NokvError | undefined {
@@ -157,7 +159,7 @@ export class WriteStall {
   }
 
   tick(alarms: Alarms): void {
-    const nowMs = this.#host.env.clock.monotonicMs();
+    const nowMs = this.#host.awakeClock.monotonicMs();
     this.#isRetryDue = true;
     this.#placeError = this.#host.placeError();
     if (!this.#host.isRotating()) this.#notRotatingMs = nowMs;

@@ -12,6 +12,8 @@ import type { Peer } from '../peer.js';
 
 export interface LogSyncerHost {
   readonly clock: Clock;
+  /** The clock by which the disk counts as slow or hung (awake-clock.ts). */
+  readonly awakeClock: Pick<Clock, 'monotonicMs'>;
   readonly log: RaftLogStore;
   /** Delivers responses whose record is durable. */
   respond(peer: Peer, responses: readonly Message[]): void;
@@ -39,7 +41,7 @@ export class LogSyncer {
   /** The number of the last record that must be synced. */
   #neededRecord = 0;
   isSyncing = false;
-  /** The monotonic time at which the running sync started. */
+  /** The time of `awakeClock` at which the running sync started. */
   #sinceMs = 0;
   /** True while a sync hangs. The store then gives its leaderships away. */
   isHung = false;
@@ -65,20 +67,21 @@ export class LogSyncer {
   }
 
   sync(): void {
-    const { clock, log, wake, onFailure } = this.#host;
+    const { clock, awakeClock, log, wake, onFailure } = this.#host;
     this.#releaseResponses();
     // The needed record may not have been written yet, if the disk is full or the log rotates.
     const due = Math.min(this.#neededRecord, log.written);
     if (this.isSyncing || due <= log.synced) return;
     this.isSyncing = true;
-    this.#sinceMs = clock.monotonicMs();
+    const beganMs = clock.monotonicMs();
+    this.#sinceMs = awakeClock.monotonicMs();
     this.syncs++;
     log.sync().then(
       () => {
         this.isSyncing = false;
         this.isHung = false;
-        const nowMs = clock.monotonicMs();
-        this.times.record(nowMs - this.#sinceMs);
+        this.times.record(clock.monotonicMs() - beganMs);
+        const nowMs = awakeClock.monotonicMs();
         this.#recent.record(nowMs - this.#sinceMs, nowMs);
         this.#releaseResponses();
         wake();
@@ -96,7 +99,7 @@ export class LogSyncer {
 
   /** The durations of the latest syncs, including the one in progress. */
   get recent(): SyncSummary {
-    const nowMs = this.#host.clock.monotonicMs();
+    const nowMs = this.#host.awakeClock.monotonicMs();
     return this.#recent.summary(nowMs, this.isSyncing ? nowMs - this.#sinceMs : 0);
   }
 
@@ -116,7 +119,7 @@ export class LogSyncer {
    */
   checkHung(): void {
     if (!this.isSyncing || this.isHung) return;
-    const ms = this.#host.clock.monotonicMs() - this.#sinceMs;
+    const ms = this.#host.awakeClock.monotonicMs() - this.#sinceMs;
     if (ms < SYNC_MS_MAX) return;
     this.isHung = true;
     this.#host.onHung(ms);

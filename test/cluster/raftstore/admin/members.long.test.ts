@@ -244,7 +244,7 @@ describe('the replicas of a region', () => {
       group.cutOff.add(gone);
       await group.start(gone);
       expect(await roleOf()).toBe('removed');
-      expect(group.stores.get(gone)?.store.pendingStatus).toMatch(/^removed/);
+      expect(group.stores.get(gone)?.store.pendingStatus).toBe('');
       const peerId = await peerIdOf(group, gone);
       expect(peerId).not.toBe(before);
       group.cutOff.delete(gone);

@@ -82,6 +82,7 @@ describe('a response of a peer', () => {
     const onFailure = vi.fn();
     const syncer = new LogSyncer({
       clock: env.clock,
+      awakeClock: env.clock,
       log,
       respond,
       onFailure,
