@@ -9,9 +9,10 @@ import { PdLink } from '../../cluster/pd/link/pd-link.js';
 import type { ScheduleOptions } from '../../cluster/pd/schedule/snapshot.js';
 import { addressOf } from '../../cluster/rpc/address.js';
 import { alarmTexts, nodeNameOf } from '../../cluster/rpc/messages/alarm-text.js';
-import type { StoreAddress } from '../../cluster/rpc/messages/status.js';
+import type { RegionStatus, StoreAddress } from '../../cluster/rpc/messages/status.js';
 import { isLoopback } from '../../cluster/rpc/net/server.js';
 import { PD_REGION, pdStoreId } from '../../cluster/rpc/pd-region.js';
+import { hasMode } from '../../engine/files/mode-file.js';
 import type { MetricsServer, PageQuery, StatsSource } from '../../env/metrics/metrics-server.js';
 import { createNodeEnv, type LogOptions } from '../../env/node-env.js';
 import { claimThreadPool } from '../../env/pooled-calls.js';
@@ -84,6 +85,14 @@ export async function servePd(options: ServePdOptions): Promise<ServedPd> {
   const checkCaller = options.isOwnUserOnly === true ? await ownUserCheck(env) : undefined;
   const monitor = new NodeMonitor(env, options, tls.tls);
   const { secret, auditLog, close: closeAccess } = openNodeAccess(env, options);
+  const asAdmin = { env, sharedSecret: secret, tls: tls.peerTls };
+  // A workdir that is initialized for a join can only wait to be added, so it stays empty until there is a PD to join.
+  if (options.isJoining && !hasMode(env.fs, options.workdir)) {
+    await findLeader(options.member, addresses, asAdmin).catch((error: unknown) => {
+      closeAccess();
+      throw error;
+    });
+  }
   const member = await startPdMember(env, {
     ...options,
     ...tls,
@@ -110,7 +119,6 @@ export async function servePd(options: ServePdOptions): Promise<ServedPd> {
           identity,
           timestampMs: HTTP_TIMESTAMP_MS,
         });
-  const asAdmin = { env, sharedSecret: secret, tls: tls.peerTls };
   const stop = async (): Promise<void> => {
     closeAccess();
     await http?.close();
@@ -119,6 +127,9 @@ export async function servePd(options: ServePdOptions): Promise<ServedPd> {
     await member.close();
   };
   try {
+    if (addresses.size === 1 && member.regions.pending.get(PD_REGION)?.agreement.mustBeAdded === true) {
+      throw nothingToJoin();
+    }
     if (options.isJoining) await joinPd(member, options.member, addresses, asAdmin);
     // With TLS the endpoint requires a certificate of the cluster, so the member's own key needs no further guard.
     const credentials = () => ({ password: '', hasClusterKey: false, hasServerKey: false });
@@ -226,7 +237,7 @@ export async function memberAlarms(admin: ClusterAdmin, addresses: ReadonlyMap<n
  * Adds a PD member with an empty workdir to a running PD, to replace a lost disk or to grow from one member to three.
  * PD's state is a region, so this is an ordinary configuration change. Does nothing if the member has joined before.
  * `addresses` maps the id of every member to its address.
- * @throws NokvError NOKV_NOT_LEADER if the other members have no leader; as `ClusterAdmin.addPeer`
+ * @throws as `findLeader` and `ClusterAdmin.addPeer`
  */
 export async function joinPd(
   { store }: PdMember,
@@ -235,15 +246,7 @@ export async function joinPd(
   options: AdminOptions & { readonly env: Env },
 ): Promise<void> {
   if ([...store.peers].some(({ region }) => region.state === 'live')) return;
-  const others = [...addresses].filter(([id]) => id !== member).map(([, address]) => address);
-  const admin = new ClusterAdmin(others, options);
-  const leader = await admin.leader(PD_REGION, { waitMs: ELECTION_TIMEOUT_MS });
-  if (leader === undefined) {
-    throw new NokvError('NOKV_NOT_LEADER', 'Cannot join: no member of the control plane leads', {
-      hint: 'Start the others first, or use --init for a new control plane',
-      retryable: true,
-    });
-  }
+  const { admin, leader } = await findLeader(member, addresses, options);
   const change = { region: PD_REGION, store: pdStoreId(member), wait: CHANGE_TIMEOUT_MS };
   // After a lost disk, the configuration still lists the member's former peer.
   if (leader.members.some(({ storeId }) => storeId === change.store)) {
@@ -251,6 +254,34 @@ export async function joinPd(
     await admin.removePeer(change);
   }
   await admin.addPeer({ ...change, wait: undefined, addr: addresses.get(member) });
+}
+
+/**
+ * Waits for a leader among the other members. Returns its status, and an admin that calls those members.
+ * @throws NokvError NOKV_INVALID if there is no other member, NOKV_NOT_LEADER if the others have no leader
+ */
+async function findLeader(
+  member: number,
+  addresses: ReadonlyMap<number, string>,
+  options: AdminOptions,
+): Promise<{ admin: ClusterAdmin; leader: RegionStatus }> {
+  const others = [...addresses].filter(([id]) => id !== member).map(([, address]) => address);
+  if (others.length === 0) throw nothingToJoin();
+  const admin = new ClusterAdmin(others, options);
+  const leader = await admin.leader(PD_REGION, { waitMs: ELECTION_TIMEOUT_MS });
+  if (leader !== undefined) return { admin, leader };
+  throw new NokvError('NOKV_NOT_LEADER', 'Cannot join: no member of the control plane leads', {
+    hint: 'Start the others first. For a new control plane, give every member an empty workdir, and use --init',
+    retryable: true,
+  });
+}
+
+function nothingToJoin(): NokvError {
+  return new NokvError('NOKV_INVALID', 'Cannot join: PD has no other member that could add this one', {
+    hint:
+      'To replace a single member, give it an empty workdir, and start it with --init; it learns its state from the stores. ' +
+      'If PD has three members, name the others with --peer or in the topology file',
+  });
 }
 
 /**
