@@ -1,6 +1,6 @@
 /**
  * Closes the folders of a private playground to other users, who could otherwise read its rows from the disk. Releases
- * up to 0.10.0 created them open. Only the folders that `nokv cluster down` would delete count as the playground's own.
+ * up to 0.10.0 created them open. Only the folders that the playground has created count as its own.
  * The home folder may be the user's project, and a workdir outside it may be shared on purpose.
  */
 
@@ -9,7 +9,7 @@ import { hasCode, NokvError } from '../../base/errors.js';
 import { OWNER_ONLY, restrictAccess } from '../../base/files/file-access.js';
 import { pathSeenFrom } from '../../env/node-processes.js';
 import type { KnownNode } from './known-nodes.js';
-import { keptWorkdirs, wasStarted } from './remove-home.js';
+import { foreignWorkdirs, wasStarted } from './remove-home.js';
 
 /** @throws NokvError NOKV_REFUSED if this process may not close a folder; IoError */
 export function closeFolders(fs: Fs, home: string, nodes: readonly KnownNode[]): void {
@@ -26,14 +26,14 @@ export function closeFolders(fs: Fs, home: string, nodes: readonly KnownNode[]):
 }
 
 function ownWorkdirs(fs: Fs, home: string, nodes: readonly KnownNode[]): string[] {
-  let kept: readonly string[];
+  let foreign: readonly string[];
   try {
-    kept = keptWorkdirs(fs, home, nodes);
+    foreign = foreignWorkdirs(fs, home, nodes);
   } catch (error) {
     // A cluster starts with a malformed origin file too, but then nothing shows which workdirs it has created.
     if (hasCode(error, 'NOKV_INVALID')) return [];
     throw error;
   }
-  const own = nodes.filter((node) => wasStarted(fs, home, node) && !kept.includes(node.workdir));
+  const own = nodes.filter((node) => wasStarted(fs, home, node) && !foreign.includes(node.workdir));
   return own.map(({ workdir }) => pathSeenFrom(home, workdir));
 }

@@ -38,7 +38,7 @@ import { COMPLETED_NAME, type Origin, ORIGIN_NAME, readOrigin, topologyFileIn, w
 import { HOME_LOCK_NAME } from './home-lock.js';
 import { type KnownNode, knownNodes } from './known-nodes.js';
 import { NodeProcess } from './node-process.js';
-import { keptWorkdirs, wasStarted } from './remove-home.js';
+import { keptNodes, wasStarted } from './remove-home.js';
 import { removeText, writeText } from './text-file.js';
 
 const { fs, host } = createNodeEnv();
@@ -108,7 +108,7 @@ function isCreated(home: string, source: TopologySource): boolean {
   const changes = changesBetween(before, settingsOf(source.topology));
   if (changes === '') return true;
   const where = `--home ${shellWord(home)}`;
-  const kept = keptWorkdirs(fs, home, nodes).map((workdir) => shellWord(workdir));
+  const kept = keptNodes(fs, home, nodes).map(({ workdir }) => shellWord(workdir));
   const andMove = kept.length === 0 ? '' : `, and move aside the workdirs that it keeps: ${kept.join(' ')}`;
   throw new NokvError(
     'NOKV_INVALID',

@@ -491,7 +491,11 @@ export class Playground {
     if (!this.isFromFile) mustBeHome(fs, this.home, this.#known);
     await withHomeLock(this.home, async () => {
       // The first check lets a refusal leave the cluster running. The second one is the proof for the deletion.
-      await mustBeUnheld(this.home, nodesToDelete(fs, this.home, this.#idleNodes()));
+      const idle = new Set(this.#idleNodes().map(({ name }) => name));
+      await mustBeUnheld(
+        this.home,
+        nodesToDelete(fs, this.home, this.#known).filter(({ name }) => idle.has(name)),
+      );
       await this.#stopNodes(this.#known, graceMs);
       await mustBeUnheld(this.home, nodesToDelete(fs, this.home, this.#known));
       removeCluster(fs, this.home, this.#known);

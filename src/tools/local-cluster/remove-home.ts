@@ -8,6 +8,8 @@ import type { Fs } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { isStrayName } from '../../base/files/stray-names.js';
 import { TOPOLOGY_NAME } from '../../cluster/config/topology-file.js';
+import { isEmptyWorkdir } from '../../cluster/config/topology-warnings.js';
+import { settledPath } from '../../engine/files/settled-path.js';
 import { isInside, pathSeenFrom, removeIfEmpty, removeTree, removeTreeInside } from '../../env/node-processes.js';
 import { CACHE_FILE_NAME } from './cache-file.js';
 import { COMPLETED_NAME, ORIGIN_NAME, readOrigin, writeOrigin } from './home-files.js';
@@ -16,6 +18,7 @@ import { OPEN_FILE_NAME } from './open-file.js';
 
 interface HomeNode {
   readonly name: string;
+  readonly kind: 'store' | 'pd';
   readonly workdir: string;
 }
 
@@ -54,45 +57,73 @@ export function mustBeHome(fs: Fs, home: string, nodes: readonly HomeNode[]): vo
 }
 
 /**
- * Returns the workdirs that `removeCluster` keeps: those outside the folder, and those that already held data at
- * `cluster up --config`.
+ * Returns the workdirs that are not the playground's own: those outside the folder, also through a symbolic link, and
+ * those that already held data at `cluster up --config`.
  */
-export function keptWorkdirs(fs: Fs, home: string, nodes: readonly HomeNode[]): readonly string[] {
-  const isFromFile = fs.stat(fs.join(home, COMPLETED_NAME)) !== undefined;
-  const created = isFromFile ? (readOrigin(home)?.created ?? []) : undefined;
+export function foreignWorkdirs(fs: Fs, home: string, nodes: readonly HomeNode[]): readonly string[] {
+  const created = isFromFile(fs, home) ? (readOrigin(home)?.created ?? []) : undefined;
+  const isOutside = (workdir: string): boolean => !isInside(home, settledPath(fs, pathSeenFrom(home, workdir)));
   return nodes
     .map(({ workdir }) => workdir)
-    .filter((workdir) => !isInside(home, workdir) || created?.includes(workdir) === false);
+    .filter((workdir) => isOutside(workdir) || created?.includes(workdir) === false);
+}
+
+const isFromFile = (fs: Fs, home: string): boolean => fs.stat(fs.join(home, COMPLETED_NAME)) !== undefined;
+
+const liesInOwnFolder = (fs: Fs, home: string, { name, workdir }: HomeNode): boolean =>
+  isInside(fs.join(home, name), pathSeenFrom(home, workdir));
+
+/**
+ * Returns the nodes whose workdirs `removeCluster` keeps. If a store of the user's file keeps its data, so do the PD
+ * members, because `cluster up` starts that file again only if no workdir is empty.
+ */
+export function keptNodes(fs: Fs, home: string, nodes: readonly HomeNode[]): readonly HomeNode[] {
+  const foreign = foreignWorkdirs(fs, home, nodes);
+  const kept = nodes.filter((node) => foreign.includes(node.workdir) && !liesInOwnFolder(fs, home, node));
+  const keepsPd =
+    isFromFile(fs, home) && kept.some(({ kind, workdir }) => kind === 'store' && !isEmptyWorkdir(workdir));
+  return nodes.filter((node) => kept.includes(node) || (keepsPd && node.kind === 'pd'));
 }
 
 /** Returns the nodes whose workdirs `removeCluster` deletes, by themselves or with the folder of the node. */
 export function nodesToDelete(fs: Fs, home: string, nodes: readonly HomeNode[]): readonly HomeNode[] {
-  const kept = keptWorkdirs(fs, home, nodes);
-  const isDeleted = ({ name, workdir }: HomeNode): boolean =>
-    !kept.includes(workdir) || isInside(fs.join(home, name), pathSeenFrom(home, workdir));
-  return nodes.filter((node) => wasStarted(fs, home, node) && isDeleted(node));
+  const kept = keptNodes(fs, home, nodes);
+  return nodes.filter((node) => wasStarted(fs, home, node) && !kept.includes(node));
 }
 
 /**
- * Deletes the files of the playground, except `keptWorkdirs`. The caller holds the lock of the folder, and has stopped
- * the nodes.
+ * Deletes the files of the playground, except the workdirs of `keptNodes`. The caller holds the lock of the folder, and
+ * has stopped the nodes.
  */
 export function removeCluster(fs: Fs, home: string, nodes: readonly HomeNode[]): void {
-  const kept = keptWorkdirs(fs, home, nodes);
-  for (const { name, workdir } of nodes.filter((node) => wasStarted(fs, home, node))) {
-    if (!kept.includes(workdir)) removeTreeInside(home, workdir);
-    removeTree(fs.join(home, name));
+  const [foreign, kept] = [foreignWorkdirs(fs, home, nodes), keptNodes(fs, home, nodes)];
+  const keptFolders = kept.filter((node) => liesInOwnFolder(fs, home, node));
+  for (const node of nodes.filter((one) => wasStarted(fs, home, one))) {
+    if (!foreign.includes(node.workdir) && !kept.includes(node)) removeTreeInside(home, node.workdir);
+    if (keptFolders.includes(node)) removeAllButWorkdir(fs, home, node);
+    else removeTree(fs.join(home, node.name));
   }
-  const has = (name: string): boolean => fs.stat(fs.join(home, name)) !== undefined;
   let files = FILES;
-  if (has(COMPLETED_NAME)) {
-    // A raft_config.json is the user's here. The origin file stays beside it, or the next command would take it for a
-    // playground's own.
-    const isOriginKept = has(TOPOLOGY_NAME);
-    if (isOriginKept) writeOrigin(home, { nodes: [], settings: {}, created: [], initialized: {} });
+  if (isFromFile(fs, home)) {
+    // The origin file shows the next `cluster up` which of the kept folders and workdirs are its own. It also stays
+    // beside a raft_config.json, which is the user's here, and which the next command would take for a playground's own.
+    const created = kept.map(({ workdir }) => workdir).filter((workdir) => !foreign.includes(workdir));
+    const isOriginKept = keptFolders.length + created.length > 0 || fs.stat(fs.join(home, TOPOLOGY_NAME)) !== undefined;
+    const names = keptFolders.map(({ name }) => name);
+    if (isOriginKept) writeOrigin(home, { nodes: names, settings: {}, created, initialized: {} });
     files = withDrafts([CACHE_FILE_NAME, OPEN_FILE_NAME, ...(isOriginKept ? [] : [ORIGIN_NAME]), COMPLETED_NAME]);
   }
   for (const name of files) removeTree(fs.join(home, name));
+}
+
+/** Deletes the other files in the folder of a node. A folder that is a symbolic link may lead anywhere, and stays as it is. */
+function removeAllButWorkdir(fs: Fs, home: string, { name, workdir }: HomeNode): void {
+  const folder = fs.join(home, name);
+  if (fs.lstat(folder)?.isDirectory !== true) return;
+  const kept = pathSeenFrom(home, workdir);
+  for (const path of fs.list(folder).map((entry) => fs.join(folder, entry))) {
+    if (path !== kept && !isInside(path, kept)) removeTree(path);
+  }
 }
 
 /**

@@ -39,6 +39,21 @@ it('starts a file of the Go system, restarts it from another directory, and refu
   expect(stderr).toContain(`are kept: ${join(cwd, 's1')}, ${join(cwd, 's3')}`);
 });
 
+it('starts the stores that "cluster down" has kept, together with the PD that it had added', async () => {
+  const cwd = temporaryDirectory();
+  const ports = await freePorts(1);
+  const [file, home] = [join(cwd, 'go.json'), ['--home', join(cwd, 'home')]];
+  writeFileSync(file, JSON.stringify(goForm(ports, { store_work_dir_template: join(cwd, 's{id}') })));
+  onTestFinished(() => void nokv(['cluster', 'stop', ...home]));
+  const up = (): string => outputOf(nokv(['cluster', 'up', '-d', '--config', file, ...home]));
+  const cluster = ['--cluster', `127.0.0.1:${ports[0]}`];
+  up();
+  outputOf(nokv(['put', 'ada', '1', ...cluster]));
+  expect(nokv(['cluster', 'down', '--yes', ...home]).stderr).toContain(join(cwd, 'home', 'pd', 'data'));
+  up();
+  expect(outputOf(nokv(['scan', ...cluster]))).toBe('ada\t1\n');
+});
+
 it('does not read the file of NOKV_CONFIG', () => {
   const home = temporaryDirectory();
   writeFileSync(join(home, 'notes'), '');

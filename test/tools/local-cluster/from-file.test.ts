@@ -1,7 +1,16 @@
 /** `nokv cluster up --config` with real workdirs. No node process runs: each one is recorded, and has ended at once. */
 
 import { once } from 'node:events';
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
@@ -292,4 +301,29 @@ it('gives the added PD of two files different ports, although neither runs yet',
   expect(first.unhealthy('pd has ended: EADDRINUSE').hint).toMatch(
     /cluster stop .*nokv-completed\.json.*cluster start /,
   );
+});
+
+it('keeps PD with the stores outside the home folder, so that the same file starts them again', async () => {
+  write(outside());
+  for (let round = 0; round < 2; round++) {
+    const cluster = await up();
+    expect(await cluster.down(0)).toEqual(['nokv-origin.json', 'pd']);
+    expect(readdirSync(join(home, 'pd'))).toEqual(['data']);
+    expect(cluster.existingWorkdirs).toContain(join(home, 'pd', 'data'));
+  }
+  const cluster = await up();
+  for (const id of [1, 2]) rmSync(join(root, `store-${id}`), { recursive: true });
+  expect(await cluster.down(0)).toEqual([]);
+});
+
+it('deletes nothing outside the home folder through a link', async () => {
+  write({ store_work_dir_template: join(home, 'stores', '{id}') });
+  const cluster = await up();
+  for (const name of ['stores', 'pd']) {
+    renameSync(join(home, name), join(root, name));
+    symlinkSync(join(root, name), join(home, name), 'junction');
+  }
+  await cluster.down(0);
+  const files = ['stores/1/MODE.json', 'stores/2/MODE.json', 'pd/data/MODE.json', 'pd/member'];
+  expect(files.filter((name) => existsSync(join(root, name)))).toEqual(files);
 });
