@@ -9,6 +9,7 @@
  * Cost: reads all keys and inline values of all tables once.
  */
 
+import { formatBytes } from '../../base/text/units.js';
 import { runSliced } from '../../base/time/sliced-work.js';
 import type { SegmentReport } from '../compaction/gc-picker.js';
 import type { Finding } from '../corruption/findings.js';
@@ -36,7 +37,7 @@ export interface SpaceReport {
     readonly note: string;
   }[];
   readonly actions: readonly {
-    readonly action: 'open' | 'vlog gc' | 'compact';
+    readonly action: 'open' | 'vlog gc' | 'compact' | `vlog gc --ratio ${number}`;
     readonly returns_bytes: number;
     readonly note: string;
   }[];
@@ -95,7 +96,7 @@ export function reportOf(
         note: noteOf(category, inspection),
       }))
       .filter(({ category, bytes }) => !OF_SOME.has(category) || bytes > 0),
-    actions: actionsOf(judged, sums, segments, ratio),
+    actions: [...actionsOf(judged, sums, segments, ratio), ...lowerRatioAction(sums, segments, ratio)],
     ...(kept === undefined ? {} : { history_bytes: sums.history }),
     ...(watched === 0 ? {} : { watched_garbage_bytes: watched }),
     findings: inspection.findings.all,
@@ -248,6 +249,38 @@ function actionsOf(
       action: 'compact',
       returns_bytes: Math.max(0, sums.of('old_versions') + sums.of('tombstones') + afterCompaction - sums.history),
       note: 'old versions and tombstones, and the value-log segments that they keep',
+    },
+  ];
+}
+
+/** A segment with a smaller share of garbage is not worth a rewrite. */
+const GARBAGE_SHARE_MIN = 0.1;
+
+/**
+ * The action for the garbage that the other actions leave, because its segments stay below `ratio`. A node has none,
+ * because `vlog gc` does not open its workdir.
+ */
+function lowerRatioAction(sums: Sums, segments: readonly SegmentReport[], ratio: number): SpaceReport['actions'] {
+  if (sums.of('raft_log') > 0) return [];
+  let [garbageBytes, liveBytes, leastShare, needsCompaction] = [0, 0, ratio, false];
+  for (const segment of segments) {
+    const garbage = sums.garbage.get(segment.fileNumber) ?? 0;
+    const records = segment.bytes - VALUE_LOG_HEADER_BYTES;
+    const share = records > 0 ? garbage / records : 0;
+    if (segment.verdict === 'watched' || share < GARBAGE_SHARE_MIN || share >= ratio) continue;
+    garbageBytes += garbage;
+    liveBytes += records - garbage;
+    leastShare = Math.min(leastShare, share);
+    // The collection sees a deleted value as garbage only after a compaction has dropped its entry.
+    needsCompaction ||= segment.garbageBytes < garbage;
+  }
+  if (garbageBytes === 0) return [];
+  const what = `segments with less than ${Math.round(ratio * 100)} % garbage; it rewrites ${formatBytes(liveBytes)}`;
+  return [
+    {
+      action: `vlog gc --ratio ${Math.floor(leastShare * 10) / 10}`,
+      returns_bytes: garbageBytes,
+      note: needsCompaction ? `after compact: ${what}` : what,
     },
   ];
 }

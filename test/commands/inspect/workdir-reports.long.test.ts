@@ -287,3 +287,20 @@ it('stats says that the rows of a corrupt table cannot be counted', async () => 
   writeFileSync(join(workdir, '00017.sst'), table.fill(0xff, 100, 110));
   expect(await shown(Stats)).toMatch(/^rows +cannot be counted.*"nokv check"/);
 });
+
+it.each([true, false])(
+  'space names the ratio that reclaims a third of garbage (compacted: %s)',
+  async (isCompacted) => {
+    {
+      await using db = await open(workdir, { compression: 'none', autoCompaction: false });
+      for (let i = 0; i < 30; i++) await db.put(`photo:${i}`, crypto.getRandomValues(new Uint8Array(10_240)));
+      await db.flush();
+      for (let i = 0; i < 30; i += 3) await db.del(`photo:${i}`);
+      if (isCompacted) await db.compact();
+    }
+    expect(await shown(Space)).toMatch(/^vlog gc --ratio 0\.3 +100 KiB/m);
+    await piped(Compact);
+    expect((await piped(VlogGc, '--ratio', '0.3')).stdout).toMatch(/^returned 100 KiB/m);
+    expect(await shown(Space)).toContain('There is no space to reclaim.');
+  },
+);
