@@ -321,17 +321,17 @@ export default class Import extends BaseCommand<typeof Import> {
   }
 }
 
-/** Shows progress in bytes of the source, whose total is known in advance, along with the row count and the rate. */
+/** Shows the written part of the source in bytes, whose total is known in advance, with the row count and the rate. */
 class ImportMeter {
   readonly #source: Source;
   /** For CSV, whose positions count the bytes of the converted lines instead of those of the source. */
-  readonly #sourceBytes: (() => number) | undefined;
+  readonly #sourceBytes: ((line: number) => number) | undefined;
   readonly #flags: ImportFlags;
   #progress: Progress | undefined;
   #from = START;
   #position = START;
 
-  constructor(source: Source, sourceBytes: (() => number) | undefined, flags: ImportFlags) {
+  constructor(source: Source, sourceBytes: ((line: number) => number) | undefined, flags: ImportFlags) {
     this.#sourceBytes = sourceBytes;
     this.#source = source;
     this.#flags = flags;
@@ -357,7 +357,7 @@ class ImportMeter {
 
   update(position: ImportPosition): void {
     this.#position = position;
-    this.#progress?.update(this.#sourceBytes?.() ?? position.offset - this.#from.offset);
+    this.#progress?.update(this.#sourceBytes?.(position.line) ?? position.offset - this.#from.offset);
   }
 
   stop(): void {

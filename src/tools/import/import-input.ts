@@ -11,6 +11,7 @@ import { objectParser } from '../json-lines/object-line.js';
 import { type ParsedLine, parseLine } from '../json-lines/parse-line.js';
 import { fieldBytes } from '../json-lines/row-line.js';
 import type { ImportOptions } from './import.js';
+import { LineOffsets } from './line-offsets.js';
 
 /** The number of characters of a key that a message shows. */
 const SHOWN_KEY_LENGTH = 60;
@@ -38,8 +39,8 @@ export interface ImportInput {
   readonly table?: Columns;
   /** Undefined unless each value is a whole record of the file. */
   readonly fields?: FileFields | undefined;
-  /** Returns how many bytes of the source have been read. It exists only if the lines are not the source's own. */
-  readonly sourceBytes?: () => number;
+  /** Returns how many bytes of the source lie up to the end of a line. It exists only if the lines are not the source's own. */
+  readonly sourceBytes?: (line: number) => number;
   close(): Promise<void>;
 }
 
@@ -62,10 +63,10 @@ export async function openImportInput(
     return { lines: chunks, options, format, fields, close: () => Promise.resolve() };
   }
   const { openCsvLines, parseCsvLine } = await import('../csv/csv-lines.js');
-  let bytes = 0;
+  const offsets = new LineOffsets();
   const counted = (async function* () {
     for await (const chunk of chunks) {
-      bytes += chunk.length;
+      offsets.add(chunk);
       yield chunk;
     }
   })();
@@ -87,7 +88,7 @@ export async function openImportInput(
       format,
       ...header,
       options: optionsOf((reader) => parseCsvLine(reader, codec)),
-      sourceBytes: () => bytes,
+      sourceBytes: (line) => offsets.bytesThrough(line),
       close,
     };
   } catch (error) {

@@ -111,7 +111,7 @@ export interface ImportOptions {
   readonly isImported?: ValueTest | undefined;
   /** Neither reads nor writes a checkpoint, and passes no batch to the store. The rows go only to `writeRows`. */
   readonly isDryRun?: boolean;
-  /** Called periodically with the position after the lines that have been read. */
+  /** Called periodically with the position up to which all lines have been written. */
   readonly onProgress?: (position: ImportPosition) => void;
   /** Called for every skipped line. `problem` is a clause that describes what is wrong with it. */
   readonly onBadLine?: (line: number, problem: string) => void;
@@ -194,6 +194,8 @@ class ImportRun {
   #from: ImportPosition = START;
   /** The position after the last line that was processed. Its `ordinal` is that of the last submitted batch. */
   #position: ImportPosition = START;
+  /** The position up to which all batches have been written. */
+  #written: ImportPosition = START;
   /** The number of already imported bytes that remain to be skipped, and the checksum of those skipped so far. */
   #skipBytes = 0;
   #skipCrc = 0;
@@ -239,6 +241,7 @@ class ImportRun {
     this.#reader = new LineReader(from.offset, from.line, from.crc);
     this.#from = from;
     this.#position = from;
+    this.#written = from;
     this.#skipBytes = from.offset;
     this.#rows = from.rows;
     this.#bad = from.bad;
@@ -261,7 +264,7 @@ class ImportRun {
         await this.#submit();
       }
     }
-    this.#options.onProgress?.(this.#position);
+    this.#options.onProgress?.(this.#written);
   }
 
   /** At the end of the source, writes the last batch, waits for all batches, and publishes the collections. */
@@ -509,13 +512,23 @@ class ImportRun {
     this.#operationBytes = 0;
     this.#linesOpen = 0;
     const writing = load === undefined ? this.#writeBatch(operations, bytes) : this.#loadBatch(load, operations);
-    const done = writing.catch((error: unknown) => {
+    const done = this.#reportAfter(writing).catch((error: unknown) => {
       this.#failure ??= { error };
     });
     this.#inFlight.push({ bytes, done });
     this.#inFlightBytes += bytes;
     if (isAlone) await this.#settle();
     if (this.refusal !== undefined) throw this.refusal;
+  }
+
+  /** Reports the current position when this batch and all earlier ones, which may finish later, have been written. */
+  async #reportAfter(writing: Promise<unknown>): Promise<void> {
+    const [position, previous] = [this.#position, this.#inFlight.at(-1)?.done];
+    await writing;
+    await previous;
+    if (this.#failure !== undefined) return;
+    this.#written = position;
+    this.#options.onProgress?.(position);
   }
 
   /**
