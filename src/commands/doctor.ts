@@ -104,7 +104,15 @@ export default class Doctor extends InspectingCommand<typeof Doctor> {
       const { clusterParts } = await import('../tools/diagnose/bundle-parts.js');
       bundle.parts = await clusterParts(surveyor.admin, survey, bundle.onMissing);
     }
-    return diagnoseCluster(survey, this.flags);
+    const diagnosis = diagnoseCluster(survey, this.flags);
+    // In a cluster with faults, the reads could wait for their timeout, and delay the findings that matter more.
+    if (!diagnosis.is_healthy) return diagnosis;
+    const [{ surveyIndexes }, { openRowsToRead }] = await Promise.all([
+      import('../tools/diagnose/survey-indexes.js'),
+      import('../tools/row-store/open-rows.js'),
+    ]);
+    const indexes = await surveyIndexes(() => openRowsToRead(this.flags));
+    return diagnoseCluster({ ...survey, indexes }, this.flags);
   }
 
   async #diagnoseWorkdir(workdir: string, bundle?: Bundle): Promise<Diagnosis> {

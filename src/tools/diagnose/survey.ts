@@ -24,6 +24,18 @@ export interface BackupSurvey {
   readonly isUnanswered?: boolean;
 }
 
+export interface IndexSurvey {
+  /** The indexes that are not ready. */
+  readonly unready: readonly {
+    /** The names of the collection, from the top level down. */
+    readonly collection: readonly string[];
+    readonly name: string;
+    readonly state: 'building' | 'rebuilding' | 'stale';
+  }[];
+  /** The reasons why definitions could not be read. */
+  readonly unchecked: readonly string[];
+}
+
 export interface WorkdirSurvey extends DiskSurvey {
   readonly path: string;
   /** An unused path next to the workdir. */
@@ -40,7 +52,14 @@ export interface WorkdirSurvey extends DiskSurvey {
   readonly isReadableByAll: boolean;
   /** The files of the database that Git tracks. Git is asked only if a process may have the workdir open. */
   readonly trackedFiles: readonly string[];
+  /** The findings about files, apart from the files that a rejoin has set aside. */
   readonly problems: readonly Finding[];
+  /** The names of the folders in which `nokv stores rejoin` has set the earlier files aside. */
+  readonly setAsideFolders: readonly string[];
+  /** True if a rejoin has set only some of the files aside. */
+  readonly isHalfSetAside: boolean;
+  /** Absent if the rows were not read, or are corrupt, and for a node. */
+  readonly indexes?: IndexSurvey | undefined;
   /**
    * The step that repairs the corruption of a node or of a migration, and the regions that each corrupt file affects.
    */
@@ -139,6 +158,8 @@ export interface ClusterSurvey {
   readonly plainMembers?: readonly string[] | undefined;
   /** The folders in which encrypted stores have set plain files aside. Absent if the survey did not ask. */
   readonly plainFolders?: readonly string[] | undefined;
+  /** Absent if the survey did not ask. */
+  readonly indexes?: IndexSurvey | undefined;
   /** Descriptions of what the survey could not check. */
   readonly unchecked: readonly string[];
   /** Returns the output of `nokv regions explain`. Each call examines all regions. */

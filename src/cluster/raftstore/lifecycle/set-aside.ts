@@ -15,7 +15,7 @@ import { hasKeyFile } from '../../../engine/files/key-file-names.js';
 import { readMode, writeModeSteps } from '../../../engine/files/mode-file.js';
 
 const PREFIX = 'set-aside-';
-const PARTIAL_NAME = `${PREFIX}partial`;
+export const PARTIAL_NAME = `${PREFIX}partial`;
 /** A command needs only one store that answers. */
 const ADDRESSES_MAX = 3;
 
@@ -55,6 +55,14 @@ export function* setAsideSteps(fs: Fs, workdir: string): SyncSteps<string | unde
 /** Returns the directories with old files, including an incomplete one. @throws IoError */
 export function setAsideDirectories(fs: Fs, workdir: string): string[] {
   return fs.list(workdir).flatMap((name) => (name.startsWith(PREFIX) ? fs.join(workdir, name) : []));
+}
+
+/** Returns the names of the directories that a rejoin has completed. A mode file tells them from the user's own. */
+export function setAsideNamesAmong(files: readonly string[]): string[] {
+  return files.flatMap((file) => {
+    const [folder = '', name] = file.split('/');
+    return name === MODE_NAME && folder.startsWith(PREFIX) && folder !== PARTIAL_NAME ? folder : [];
+  });
 }
 
 /** Returns the directories whose old files are not encrypted. A directory that cannot be read counts as plain. */

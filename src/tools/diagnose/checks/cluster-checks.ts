@@ -13,6 +13,7 @@ import { type Candidate, type Diagnosis, diagnosisOf, type Finding } from './dia
 import { checkDisk } from './disk-check.js';
 import { checkEncryption } from './encryption-checks.js';
 import { checkExposure } from './exposure-check.js';
+import { checkIndexes } from './index-checks.js';
 
 type ClusterFlags = AccessFlags & { readonly cluster?: string | undefined };
 
@@ -111,6 +112,7 @@ export function diagnoseCluster(survey: ClusterSurvey, flags: ClusterFlags): Dia
     ...REGION_RULES.map((rule) => checkRegions(rule, survey, cluster)),
     checkExposure(survey.exposedFiles),
     ...checkEncryption(survey),
+    ...(survey.indexes ? checkIndexes(survey.indexes, `--cluster ${cluster}`, true) : []),
   ]);
 }
 

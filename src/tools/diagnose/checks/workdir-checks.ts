@@ -11,6 +11,7 @@ import { BACKUP_NOTICES, backupStatusOf } from './backup-status.js';
 import { type Candidate, type Diagnosis, diagnosisOf, type Finding } from './diagnosis.js';
 import { checkDisk } from './disk-check.js';
 import { checkExposure } from './exposure-check.js';
+import { checkIndexes } from './index-checks.js';
 
 const RECLAIM_BYTES_MIN = 4 * MIB;
 const RECLAIM_SHARE_MIN = 0.3;
@@ -109,6 +110,13 @@ function stateFindings(survey: WorkdirSurvey): Candidate[] {
       commands: [command('migrate status', survey)],
     },
     {
+      id: 'rejoin-unfinished',
+      severity: 'error',
+      summary: 'A rejoin has not finished, so the store cannot start.',
+      evidence: survey.isHalfSetAside ? ['only some of the files have been set aside'] : [],
+      advice: 'If "nokv stores rejoin" no longer runs, run it again with the same flags.',
+    },
+    {
       id: 'key-files-differ',
       severity: 'warning',
       summary: 'The two key files differ.',
@@ -145,7 +153,9 @@ function stateFindings(survey: WorkdirSurvey): Candidate[] {
 }
 
 function lesserFindings(survey: WorkdirSurvey): (Candidate | undefined)[] {
+  const [{ indexes, path }, isOpen] = [survey, mayBeOpen(survey)];
   return [
+    ...(indexes ? checkIndexes(indexes, isOpen ? undefined : `--workdir ${shellWord(path)}`, isOpen) : []),
     crash(survey),
     reclaimableSpace(survey),
     {
@@ -153,8 +163,17 @@ function lesserFindings(survey: WorkdirSurvey): (Candidate | undefined)[] {
       severity: 'note',
       summary: `Orphaned files take ${formatBytes(survey.orphanBytes)}.`,
       // A running writer always has files that are not in the manifest yet.
-      evidence: mayBeOpen(survey) ? [] : problemLines(survey, 'orphan'),
+      evidence: isOpen ? [] : problemLines(survey, 'orphan'),
       advice: 'Nothing. The next open for writing removes them or sets them aside.',
+    },
+    {
+      id: 'set-aside-files',
+      severity: 'note',
+      summary: 'The directory still holds the files from before a rejoin.',
+      evidence: survey.setAsideFolders,
+      advice:
+        'Delete each folder once "nokv doctor --cluster" prints healthy. Keep no copy if the rejoin replaced a leaked key, ' +
+        'or encrypted the store: the files hold the earlier rows, in plain text or under the earlier key.',
     },
     {
       id: 'foreign-files',

@@ -4,7 +4,8 @@
  */
 
 import { readTimeNote } from '../../../backup/time-notes.js';
-import type { Fs } from '../../../base/env.js';
+import type { Env, Fs } from '../../../base/env.js';
+import { PARTIAL_NAME, setAsideNamesAmong } from '../../../cluster/raftstore/lifecycle/set-aside.js';
 import { isCutOffRestore } from '../../../engine/files/cut-off-restore.js';
 import { CURRENT_NAME, LAST_BACKUP_NAME, LAST_CHECKPOINT_NAME } from '../../../engine/files/file-names.js';
 import { freeBytes } from '../../../engine/files/free-bytes.js';
@@ -19,7 +20,7 @@ import { reserveFor, storedBytes } from '../../../engine/write/reserve.js';
 import { trackedFilesIn } from '../../../env/git-files.js';
 import { createNodeEnv } from '../../../env/node-env.js';
 import { isReadableByAll } from '../../../env/private-files.js';
-import type { BackupSurvey, WorkdirSurvey } from '../survey.js';
+import type { BackupSurvey, IndexSurvey, WorkdirSurvey } from '../survey.js';
 import { adviseOnCorruption } from './corruption-advice.js';
 import { usageOf } from './workdir-overview.js';
 import { checkWorkdir } from './workdir.js';
@@ -42,7 +43,11 @@ export async function surveyWorkdir(path: string, options: SurveyOptions = {}): 
     const { state, holder } = usageOf(inspection);
     const role = roleOf(inspection);
     listStrays(inspection);
-    const problems = isRestoring ? [] : (check?.findings ?? inspection.findings.all);
+    const setAsideFolders = setAsideNamesAmong(inspection.files.map(({ name }) => name));
+    const isSetAside = (file: string): boolean =>
+      [...setAsideFolders, PARTIAL_NAME].some((folder) => file.startsWith(`${folder}/`));
+    const found = isRestoring ? [] : (check?.findings ?? inspection.findings.all);
+    const problems = found.filter(({ file }) => !isSetAside(file));
     const orphans = new Set(problems.filter(({ kind }) => kind === 'orphan').map(({ file }) => file));
     const free = freeBytes(env, path);
     const isCorrupt = problems.some(({ kind }) => kind === 'damage' || kind === 'missing');
@@ -56,6 +61,9 @@ export async function surveyWorkdir(path: string, options: SurveyOptions = {}): 
       isReadableByAll: isReadableByAll(env.fs.join(path, CURRENT_NAME)),
       trackedFiles: state === 'running' || state === 'locked' ? await trackedIn(inspection) : [],
       problems,
+      setAsideFolders,
+      isHalfSetAside: env.fs.stat(env.fs.join(path, PARTIAL_NAME)) !== undefined,
+      indexes: check?.is_sound === true && role === 'standalone' ? await indexesOf(env, path) : undefined,
       ...(advice?.hint === undefined ? {} : { repair: { ...advice, hint: advice.hint } }),
       freeBytes: free === Infinity ? null : free,
       reserveBytes: reserveFor(storedBytes(inspection.version)),
@@ -92,6 +100,15 @@ function backupsOf({ env, fs, workdir, manifest }: Inspection): BackupSurvey | u
   const nowMs = env.clock.nowMs();
   const logLagMs = checkpointMs === undefined ? undefined : nowMs - checkpointMs;
   return { nowMs, lastFullMs: readTimeNote(fs, of, LAST_BACKUP_NAME), logLagMs };
+}
+
+async function indexesOf(env: Env, path: string): Promise<IndexSurvey> {
+  const [{ surveyIndexes }, { openDb }, { DbRows }] = await Promise.all([
+    import('../survey-indexes.js'),
+    import('../../../engine/db.js'),
+    import('../../row-store/db-rows.js'),
+  ]);
+  return surveyIndexes(async () => new DbRows(await openDb(env, path, { readOnly: true })));
 }
 
 /** A lock file that Git tracks holds no data. */
