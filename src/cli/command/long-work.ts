@@ -83,7 +83,7 @@ const LONG_WORK: Readonly<Record<string, LongWork>> = {
   'index:list': reading('Reading'),
   'index:rebuild': {
     label: 'Rebuilding',
-    hint: `The rows are unchanged, but an unfinished index cannot be read. ${AGAIN}`,
+    hint: `The rows are unchanged, and an index that was ready can still be read. ${AGAIN} to finish the rebuild`,
   },
   'key:change': { label: 'Changing the key', hint: `One of the two keys works. ${AGAIN}` },
   'key:show': reading('Reading'),
@@ -142,7 +142,7 @@ const SERVERS: ReadonlySet<string> = new Set([
 
 /** The other commands that change nothing in a cluster. */
 const CLUSTER_READS: ReadonlySet<string> = new Set([
-  ...['get', 'stats', 'stores', 'regions', 'regions:explain', 'regions:verify', 'pd:operators'],
+  ...['get', 'stats', 'stores', 'regions', 'regions:explain', 'regions:verify', 'pd:operators', 'pd:members'],
   ...['cluster:info', 'migrate:status', 'recover:plan'],
   ...['role:list', 'user:list', 'user:export'],
 ]);

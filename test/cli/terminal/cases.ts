@@ -142,6 +142,7 @@ export const CLUSTER_REPORTS: Cases<Case> = {
   'cluster health': { args: '' },
   'cluster info': { args: '' },
   doctor: { args: '' },
+  'pd members': { args: '' },
   'pd operators': { args: '' },
   regions: { args: '' },
   'regions explain': { args: '1' },

@@ -49,6 +49,7 @@ it('lists stores and their operators', async () => {
   await expect
     .poll(() => dataOf(run('stores', '--json')).stores[2], { timeout: 30_000 })
     .toMatchObject({ id: 3, host: 'host-3', state: 'up', regions: 1 });
+  expect(run('pd', 'members').stdout).toMatch(/^MEMBER .*\n1 +\S+ +leader +\d+ +\d+ +healthy\n$/);
   expect(run('pd', 'operators')).toMatchObject({ status: 0, stderr: '' });
 });
 
