@@ -127,10 +127,8 @@ export async function servePd(options: ServePdOptions): Promise<ServedPd> {
     await member.close();
   };
   try {
-    if (addresses.size === 1 && member.regions.pending.get(PD_REGION)?.agreement.mustBeAdded === true) {
-      throw nothingToJoin();
-    }
-    if (options.isJoining) await joinPd(member, options.member, addresses, asAdmin);
+    if (addresses.size === 1) mustNotWaitToBeAdded(member);
+    else if (options.isJoining) await joinPd(member, options.member, addresses, asAdmin);
     // With TLS the endpoint requires a certificate of the cluster, so the member's own key needs no further guard.
     const credentials = () => ({ password: '', hasClusterKey: false, hasServerKey: false });
     const source = {
@@ -274,6 +272,11 @@ async function findLeader(
     hint: 'Start the others first. For a new control plane, give every member an empty workdir, and use --init',
     retryable: true,
   });
+}
+
+/** A single member whose workdir was initialized for a join would wait forever. @throws NokvError NOKV_INVALID */
+function mustNotWaitToBeAdded({ regions }: PdMember): void {
+  if (regions.pending.get(PD_REGION)?.agreement.mustBeAdded === true) throw nothingToJoin();
 }
 
 function nothingToJoin(): NokvError {

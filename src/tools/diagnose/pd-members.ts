@@ -1,4 +1,4 @@
-/** Collects the role and the health of each PD member, for `nokv pd members`. Each member is asked for its own status. */
+/** Collects the role and the health of each PD member, for `nokv pd members`. Each member reports its own status. */
 
 import { NokvError } from '../../base/errors.js';
 import { alarmTexts } from '../../cluster/rpc/messages/alarm-text.js';

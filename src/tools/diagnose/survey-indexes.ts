@@ -1,4 +1,4 @@
-/** Finds the indexes of a database or a cluster that are not ready, for `nokv doctor`. It reads only the definitions. */
+/** Finds the indexes of a database or a cluster that are not ready, for `nokv doctor`. It reads no rows. */
 
 import { NokvError } from '../../base/errors.js';
 import { definedPaths, openDefined } from '../../library/indexes/tools/tools.js';

@@ -39,7 +39,7 @@ export interface ImportInput {
   readonly table?: Columns;
   /** Undefined unless each value is a whole record of the file. */
   readonly fields?: FileFields | undefined;
-  /** Returns how many bytes of the source lie up to the end of a line. It exists only if the lines are not the source's own. */
+  /** Returns the source's offset of the end of a line. It exists only if the lines are not the source's own. */
   readonly sourceBytes?: (line: number) => number;
   close(): Promise<void>;
 }

@@ -196,6 +196,8 @@ class ImportRun {
   #position: ImportPosition = START;
   /** The position up to which all batches have been written. */
   #written: ImportPosition = START;
+  /** True once the import stops with an error. Unlike an interruption, that ends the reports of progress. */
+  #isFailing = false;
   /** The number of already imported bytes that remain to be skipped, and the checksum of those skipped so far. */
   #skipBytes = 0;
   #skipCrc = 0;
@@ -356,6 +358,7 @@ class ImportRun {
 
   /** After a failure, writes the lines that precede it and waits for the batches in flight. It never rejects. */
   async stop(): Promise<void> {
+    this.#isFailing = this.#options.signal?.aborted !== true;
     try {
       await this.#submit();
     } catch {
@@ -526,7 +529,7 @@ class ImportRun {
     const [position, previous] = [this.#position, this.#inFlight.at(-1)?.done];
     await writing;
     await previous;
-    if (this.#failure !== undefined) return;
+    if (this.#failure !== undefined || this.refusal !== undefined || this.#isFailing) return;
     this.#written = position;
     this.#options.onProgress?.(position);
   }

@@ -106,7 +106,7 @@ export function removeCluster(fs: Fs, home: string, nodes: readonly HomeNode[]):
   let files = FILES;
   if (isFromFile(fs, home)) {
     // The origin file shows the next `cluster up` which of the kept folders and workdirs are its own. It also stays
-    // beside a raft_config.json, which is the user's here, and which the next command would take for a playground's own.
+    // beside a raft_config.json, which is the user's here, or the next command would take it for a playground's own.
     const created = kept.map(({ workdir }) => workdir).filter((workdir) => !foreign.includes(workdir));
     const isOriginKept = keptFolders.length + created.length > 0 || fs.stat(fs.join(home, TOPOLOGY_NAME)) !== undefined;
     const names = keptFolders.map(({ name }) => name);
@@ -116,7 +116,7 @@ export function removeCluster(fs: Fs, home: string, nodes: readonly HomeNode[]):
   for (const name of files) removeTree(fs.join(home, name));
 }
 
-/** Deletes the other files in the folder of a node. A folder that is a symbolic link may lead anywhere, and stays as it is. */
+/** Deletes the other files in the folder of a node. A symbolic link may lead anywhere, so it is not followed. */
 function removeAllButWorkdir(fs: Fs, home: string, { name, workdir }: HomeNode): void {
   const folder = fs.join(home, name);
   if (fs.lstat(folder)?.isDirectory !== true) return;

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { connect } from '../../../src/index.js';
+import { connect } from '../../../src/library/client/index.js';
 import type { Diagnosis } from '../../../src/tools/diagnose/checks/diagnosis.js';
 import { startSmallCluster } from '../support/small-cluster.js';
 import { nokv, outputOf } from '../support/spawn.js';

@@ -14,7 +14,7 @@ it.each([
   const world = await startCluster({ stores: [1, 2, 3], cuts });
   await world.until(() => world.leaders().length === 1);
   const store = world.leader() === 3 ? 2 : 3;
-  await world.settled(world.admin().removePeer({ region: 1, store }));
+  await world.settled(world.admin().removePeer({ region: 1, store, wait: undefined }));
   await world.until(() => world.nodes.get(store)?.regions.pending.has(1) === true);
   await world.pass(3000);
   expect(health(world, store)).toBe('');
@@ -28,7 +28,7 @@ it('a store that has joined is healthy once it has a replica of any region', asy
   const world = await startCluster({ stores: [1, 2, 3], cuts: ['m'] });
   await world.join(4);
   expect(health(world, 4)).toMatch(/^waiting/);
-  await world.settled(world.admin().addPeer({ region: 2, store: 4, addr: world.address(4) }));
+  await world.settled(world.admin().addPeer({ region: 2, store: 4, addr: world.address(4), wait: undefined }));
   await world.pass(3000);
   expect(health(world, 4)).toBe('');
 });

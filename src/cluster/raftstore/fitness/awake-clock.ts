@@ -1,5 +1,5 @@
 /**
- * A monotonic clock that stands still while the store does not run, as in a paused virtual machine or a stopped process.
+ * A monotonic clock that stands still while the store does not run, as in a paused machine or a stopped process.
  * The store judges its disk by this clock. After a pause, the tick runs before the result of a sync arrives, so by the
  * ordinary clock a healthy disk would look hung or slow.
  */
