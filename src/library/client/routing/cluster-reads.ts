@@ -25,6 +25,17 @@ interface GetProgress {
   keyIndex: number;
 }
 
+/** The share of one region in a get. */
+interface GetPart {
+  readonly route: Route | undefined;
+  readonly keys: Uint8Array[];
+  /** The total length of the keys. */
+  bytes: number;
+  values: readonly (FoundValue | undefined)[];
+  /** The number of values that have been moved to the result. */
+  taken: number;
+}
+
 export class ClusterReads {
   readonly #regions: RegionCalls;
   #grantedCost = 0;
@@ -63,43 +74,47 @@ export class ClusterReads {
     const sendToOne = (route: Route | undefined): Promise<Result> =>
       this.#regions.send(context, { ...call, at: this.#regions.scopes.bindToRegion(call.at, route) }, bytes, route);
     if (!routes.isSplit) return sendToOne(routes.list[0]);
-    const groups = new Map<Route | undefined, Uint8Array[]>();
-    const regions: (Route | undefined)[] = [];
+    const parts = new Map<Route | undefined, GetPart>();
+    const partOfKey: GetPart[] = [];
     for (const key of call.keys) {
       let route = routes.find(key);
       if (route === undefined) {
         route = await this.#regions.routeOf(context, key);
         // Each of many scattered keys may need a request for its route.
-        if (regions.length > progress.keyIndex) {
-          progress.keyIndex = regions.length;
+        if (partOfKey.length > progress.keyIndex) {
+          progress.keyIndex = partOfKey.length;
           this.#regions.noteProgress(context);
         }
       }
-      regions.push(route);
-      groups.getOrInsert(route, []).push(key);
+      let part = parts.get(route);
+      if (part === undefined) parts.set(route, (part = { route, keys: [], bytes: 0, values: [], taken: 0 }));
+      part.keys.push(key);
+      part.bytes += key.length;
+      partOfKey.push(part);
     }
-    if (groups.size <= 1) {
-      return sendToOne(regions[0] ?? routes.byId(call.at?.regionId ?? 0) ?? routes.list[0]);
+    if (parts.size <= 1) {
+      return sendToOne(partOfKey[0]?.route ?? routes.byId(call.at?.regionId ?? 0) ?? routes.list[0]);
     }
     const at = call.at ?? snapshotAt(await this.#regions.timestamps.next(0, context.deadlineMs));
-    // Each list is reversed, so that its next value is the last one.
-    const found = new Map<Route | undefined, (FoundValue | undefined)[]>();
     let nowMs = 0;
-    const reading = [...groups].map(async ([route, keys]) => {
-      const keyBytes = keys.reduce((sum, key) => sum + key.length, 0);
-      const response = await this.#regions.send(context.step(), { ...call, keys, at }, keyBytes, route);
+    const reading = [...parts.values()].map(async (part) => {
+      const response = await this.#regions.send(
+        context.step(),
+        { ...call, keys: part.keys, at },
+        part.bytes,
+        part.route,
+      );
       const result = resultOf('get', response);
-      found.set(route, [...result.values].reverse());
+      part.values = result.values;
       nowMs = Math.max(nowMs, result.nowMs);
     });
     await Promise.all(reading);
     // A region returns only the leading values if they exceed the size limit. The result ends at the first missing
     // value.
     const values: (FoundValue | undefined)[] = [];
-    for (const route of regions) {
-      const next = found.get(route) ?? [];
-      if (next.length === 0) break;
-      values.push(next.pop());
+    for (const part of partOfKey) {
+      if (part.taken === part.values.length) break;
+      values.push(part.values[part.taken++]);
     }
     return { kind: 'get', values, at, nowMs };
   }

@@ -24,7 +24,7 @@
 
 import { ConflictError, NokvError } from '../../../base/errors.js';
 import type { Result } from '../../../cluster/rpc/messages/calls.js';
-import { WRITE_BYTES_MAX, type WriteCall } from '../../../cluster/rpc/messages/kv.js';
+import { type ReadSnapshot, WRITE_BYTES_MAX, type WriteCall } from '../../../cluster/rpc/messages/kv.js';
 import { type Attempted, runAttempts } from '../../../engine/concurrency/attempts.js';
 import type { Ticket } from '../../../engine/concurrency/wait-lines.js';
 import { resultOf } from '../../../library/client/cluster-calls.js';
@@ -37,10 +37,11 @@ import { isParentOrDueRow } from '../../keyspace/parent-rows.js';
 import type { BatchHost } from './batch-host.js';
 import { bytesOf, watcherOf, writeOf } from './batch-write.js';
 import { Decision, type Outcome } from './decision.js';
+import { DeclaredRows } from './declared-rows.js';
 import { flushInSteps, wholeFlush } from './large-flush.js';
 import { giveBack, type Job, SEVERAL_REGIONS } from './request.js';
 import { needsNewSnapshot, PdUnavailable } from './shared-snapshots.js';
-import { Wants } from './snapshot-reads.js';
+import { type SnapshotReads, Wants } from './snapshot-reads.js';
 
 /**
  * After this many fetch rounds, a batch commits the jobs that are decided, because a longer read makes a conflict more
@@ -216,12 +217,11 @@ export class Batch {
         // A batch that only writes has no snapshot, so that a later attempt of its commit may take a new startTs.
         if (at !== undefined) reads.begin(at, at.timeMs);
       }
-      this.#isFetching = true;
-      await decision.fetch(wants, needed).finally(() => (this.#isFetching = false));
-      if (this.#jobs.length === 0) throw WITHDRAWN;
+      await this.#awaitFetch(decision.fetch(wants, needed));
       this.#contention.isLarge ||= reads.rows.size > largeRows;
     };
     if (this.#known.size > 0) await fetch(new Wants(this.#known), Infinity);
+    else if (at !== undefined && this.#jobs.every(isReadGroup)) await this.#fetchDeclared(reads, at);
     for (let round = 0; ; round++) {
       const wants = new Wants();
       while (thread !== undefined && thread.restMs > 0) await clock.sleep(thread.restMs);
@@ -237,6 +237,21 @@ export class Batch {
       if (first.postponed !== undefined) return this.#decideAfterPause(first);
       await fetch(wants, first.isDivisible ? 1 : Math.max(1, first.keys.length));
     }
+  }
+
+  /** Saves a batch of read groups the round in which its closures would only miss their declared keys. */
+  async #fetchDeclared(reads: SnapshotReads, at: ReadSnapshot): Promise<void> {
+    const declared = new DeclaredRows(this.#jobs);
+    if (declared.keys.length === 0) return;
+    reads.begin(at, at.timeMs);
+    await this.#awaitFetch(this.#host.reader.fetchDeclared(declared, reads));
+  }
+
+  /** @throws (rejects) WITHDRAWN; the errors of `fetching` */
+  async #awaitFetch(fetching: Promise<void>): Promise<void> {
+    this.#isFetching = true;
+    await fetching.finally(() => (this.#isFetching = false));
+    if (this.#jobs.length === 0) throw WITHDRAWN;
   }
 
   /** Decides again after a pause, because the first job is a script that has used up its time slice. */
@@ -357,6 +372,9 @@ function areInOneRegion(jobs: readonly Job[]): boolean {
   const regionId = jobs[0]?.regionId ?? SEVERAL_REGIONS;
   return regionId !== SEVERAL_REGIONS && jobs.every((job) => job.regionId === regionId);
 }
+
+/** A read group that turns out to write is divided before its changes count (`Decision.advance`). */
+const isReadGroup = (job: Job): boolean => job.isDivisible && job.readsKeys;
 
 function storesData({ view }: Outcome): boolean {
   const changes = [...(view?.changes.byName.values() ?? [])];

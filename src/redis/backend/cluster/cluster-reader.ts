@@ -12,13 +12,14 @@ import type { FoundRow, FoundValue, ReadSnapshot, ScanCall } from '../../../clus
 import { keyAfter } from '../../../engine/key-range.js';
 import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM } from '../../../engine/key.js';
 import { type ClusterCalls, resultOf } from '../../../library/client/cluster-calls.js';
-import { NO_EXPIRY } from '../../backend.js';
+import { NO_EXPIRY, type StoredValue } from '../../backend.js';
 import { exclusiveSpansOf, rowAfter, type RowSpan, spansOf } from '../../rows/row-keys.js';
 import { EMPTY_KEY } from '../embedded/layout.js';
 import { drawBetween, FEW_KEYS } from '../key-draw.js';
 import { familyOfRow, storedKeyOfRow } from '../local-rows.js';
 import { isLive } from '../view-rules.js';
 import { READ_BYTES_MAX } from './command-limits.js';
+import type { DeclaredRows } from './declared-rows.js';
 import { type KeyListing, SnapshotReads, type Wants } from './snapshot-reads.js';
 
 /** The limit on the values in one response, in bytes. */
@@ -105,13 +106,31 @@ export class ClusterReader {
     const bytesMax = reads.bytes < this.batchBytes ? 0 : Math.min(2 * reads.bytes, READ_BYTES_MAX);
     let done = 0;
     do {
-      const page = pageOf(keys, done);
-      const bytes = page.reduce((sum, key) => sum + key.length, 0);
-      const call = { kind: 'get', family, keys: page, bytesMax: PAGE_BYTES, at: reads.at } as const;
-      const result = resultOf('get', await this.#calls.run('read', call, bytes, reads.contention));
-      this.#recordResponse(result, reads);
-      for (const value of result.values) this.#add(keys[done++] as Named, value, reads);
+      for (const found of await this.#getPage(family, pageOf(keys, done), reads)) {
+        reads.rows.set((keys[done++] as Named)[0], takeValue(found, reads));
+      }
     } while (done < keys.length && (done < needed || reads.bytes < Math.max(bytesMax, this.batchBytes)));
+  }
+
+  /** Fetches as many of the declared rows as fit into one page. @throws (rejects) as `fetch` */
+  async fetchDeclared(declared: DeclaredRows, reads: SnapshotReads): Promise<void> {
+    for (const found of await this.#getPage(FAMILY_DEFAULT, declared.keys, reads)) {
+      declared.values.push(takeValue(found, reads) ?? null);
+    }
+    reads.declared = declared;
+  }
+
+  /** Returns the values of the leading keys. */
+  async #getPage(
+    family: number,
+    keys: readonly Uint8Array[],
+    reads: SnapshotReads,
+  ): Promise<readonly (FoundValue | undefined)[]> {
+    const bytes = keys.reduce((sum, key) => sum + key.length, 0);
+    const call = { kind: 'get', family, keys, bytesMax: PAGE_BYTES, at: reads.at } as const;
+    const result = resultOf('get', await this.#calls.run('read', call, bytes, reads.contention));
+    this.#recordResponse(result, reads);
+    return result.values;
   }
 
   #recordResponse({ at, nowMs }: Extract<Result, { readonly at: unknown }>, reads: SnapshotReads): void {
@@ -124,12 +143,6 @@ export class ClusterReader {
     // the earlier one.
     else if (!reads.hasAnswer) reads.nowMs = Math.min(reads.nowMs, nowMs);
     reads.hasAnswer = true;
-  }
-
-  #add([name]: Named, found: FoundValue | undefined, reads: SnapshotReads): void {
-    const isThere = found !== undefined && isLive(found.expiresAt, reads.nowMs);
-    reads.rows.set(name, isThere ? { bytes: found.value, expiresAt: found.expiresAt } : undefined);
-    reads.bytes += found?.value.length ?? 0;
   }
 
   /** Reads one page, by default only its keys, at the snapshot of `reads`. */
@@ -215,6 +228,13 @@ export class ClusterReader {
       if (page.isEnd || start === undefined) return true;
     }
   }
+}
+
+/** Counts a fetched value in `reads`, and returns it unless it has expired. */
+function takeValue(found: FoundValue | undefined, reads: SnapshotReads): StoredValue | undefined {
+  if (found === undefined) return undefined;
+  reads.bytes += found.value.length;
+  return isLive(found.expiresAt, reads.nowMs) ? { bytes: found.value, expiresAt: found.expiresAt } : undefined;
 }
 
 /** Returns as many keys from index `first` on as fit into one request. */

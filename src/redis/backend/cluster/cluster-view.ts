@@ -177,7 +177,7 @@ export class ClusterView implements KeyspaceView {
   /** Like `prefetch`, for a run that has ended. */
   fetchLater(keys: readonly Uint8Array[]): void {
     for (const key of keys) {
-      if (key.length > KEY_BYTES_MAX) continue;
+      if (key.length > KEY_BYTES_MAX || this.#reads.declared?.find(key) !== undefined) continue;
       const name = watchName(key);
       if (!this.#isKnown(name, key) && !this.#reads.takeFromAhead(name, key)) this.#want(name, key);
     }
@@ -215,6 +215,9 @@ export class ClusterView implements KeyspaceView {
   #find(key: Uint8Array): StoredValue | undefined {
     checkRowKey(key);
     this.#step(1);
+    // A batch of read groups commits nothing, so it has no earlier changes and needs no read set.
+    const declared = this.changes.isEmpty ? this.#reads.declared?.find(key) : undefined;
+    if (declared !== undefined) return declared ?? undefined;
     const name = watchName(key);
     const change = this.changes.find(name, key) ?? this.#before.find(name, key);
     return change === undefined ? this.#stored(name, key) : change.value;

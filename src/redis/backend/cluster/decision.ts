@@ -271,6 +271,7 @@ export class Decision {
       if (this.#leavesRegion(job, view)) job.regionId = SEVERAL_REGIONS;
     }
     if (job.isOversized) return undefined;
+    reads.absorbDeclared();
     if (guesses > 0) this.#guessed = view;
     view.fetchLater(job.keys);
     return undefined;

@@ -8,6 +8,7 @@ import { KEY_BYTES_MAX } from '../../../base/limits.js';
 import type { ReadSnapshot } from '../../../cluster/rpc/messages/kv.js';
 import type { Contention } from '../../../library/client/write/contention.js';
 import { type KeyCounts, type StoredValue, watchName } from '../../backend.js';
+import type { DeclaredRows } from './declared-rows.js';
 
 /** A view throws this to abort a closure. One shared instance avoids the cost of capturing a stack trace. */
 export const MISSING = new Error('not read yet');
@@ -44,6 +45,8 @@ export class SnapshotReads {
    * no fetch.
    */
   readonly unused = new Set<string>();
+  /** Further fetched rows, until a closure misses a row. Only a batch of read groups has them. */
+  declared: DeclaredRows | undefined = undefined;
   /** The rows that were fetched although no closure had asked for them (read-ahead.ts). */
   ahead: RowsAhead | undefined = undefined;
   /**
@@ -76,6 +79,14 @@ export class SnapshotReads {
     const listing = { db, after, keys: [], isEnd: false };
     this.#listings.push(listing);
     return listing;
+  }
+
+  /** Moves the rows of `declared` to `rows`, where the later rounds and their limits expect all fetched rows. */
+  absorbDeclared(): void {
+    if (this.declared === undefined) return;
+    const { keys, values } = this.declared;
+    this.declared = undefined;
+    for (const [i, value] of values.entries()) this.rows.set(watchName(keys[i] as Uint8Array), value ?? undefined);
   }
 
   /** Adds a row to `rows` if it was read ahead. */

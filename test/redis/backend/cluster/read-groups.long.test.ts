@@ -58,6 +58,24 @@ it('answers each read of a group as if it had run alone, in one region and acros
   }
 });
 
+it('fetches each key of a group across regions once, also if other reads need further rows', async () => {
+  const { client, calls } = await start();
+  const long = 'z'.repeat(300);
+  await client.ask('HSET zh f 2', `SET ${long} long`);
+  const run = vi.spyOn(calls, 'run');
+  const fetches = (): string[][] =>
+    run.mock.calls
+      .splice(0)
+      .flatMap(([name, call]) =>
+        name === 'read' && call.kind === 'get' ? [call.keys.map((key) => Buffer.from(key).toString())] : [],
+      )
+      .filter((keys) => keys.some((key) => KEYS.includes(key)));
+  expect(await client.ask(...GETS, ...GETS)).toBe([...KEYS, ...KEYS].join(', '));
+  expect(fetches()).toEqual([KEYS]);
+  expect(await client.ask(`GET ${long}`, 'HGET zh f', ...GETS)).toBe(['long', 2, ...KEYS].join(', '));
+  expect(fetches()).toEqual([['zh', ...KEYS]]);
+});
+
 it('keeps groups in order with the other commands of their pipeline', async () => {
   const { client, update } = await start();
   const others = KEYS.slice(1).join(', ');
