@@ -15,6 +15,28 @@ import type { Caller, Job } from './request.js';
  */
 const STREAK_MIN = 4;
 
+/** The wait lasts at most this share of the last batch's duration. A wait below the minimum is skipped. */
+const RETURN_SHARE = 1 / 2;
+const RETURN_MS_MIN = 1;
+const RETURN_MS_MAX = 25;
+/**
+ * A batch of reads needs no sync, so it takes about as long as its clients need to return on a busy machine. Its
+ * messages cost as much as a hundred reads, so a longer wait pays, but only if there are many clients to gather.
+ */
+const READS_RETURN_SHARE = 2;
+const READS_RETURN_MS_PER_CLIENT = 0.4;
+const READS_RETURN_MS_MAX = 3;
+
+/** Returns the longest wait for the clients of a batch that has taken `batchMs`, or 0 for no wait. */
+export function returnMsOf(jobs: readonly Pick<Job, 'caller' | 'readsKeys'>[], batchMs: number): number {
+  const readers = jobs.every((job) => job.readsKeys) ? new Set(jobs.map((job) => job.caller)).size : 0;
+  const ms = Math.max(
+    Math.min(RETURN_SHARE * batchMs, RETURN_MS_MAX),
+    Math.min(READS_RETURN_SHARE * batchMs, READS_RETURN_MS_PER_CLIENT * readers, READS_RETURN_MS_MAX),
+  );
+  return ms >= RETURN_MS_MIN ? ms : 0;
+}
+
 export class ReturningClients {
   readonly #clock: Clock;
   /**

@@ -17,7 +17,7 @@
 import type { BatchHost } from './batch-host.js';
 import { Batch } from './batch.js';
 import { Caller, type Completion, giveBack, Job, type Request, SEVERAL_REGIONS, STAYS, Task } from './request.js';
-import { ReturningClients } from './returning-clients.js';
+import { ReturningClients, returnMsOf } from './returning-clients.js';
 import { PdUnavailable, type SharedSnapshots } from './shared-snapshots.js';
 
 /** A batch takes no further client beyond this many jobs, and no more than these of one client. */
@@ -25,13 +25,6 @@ const BATCH_JOBS_MAX = 10_000;
 /** The bounds of the time for which later batches wait for a batch. */
 const PATIENCE_MS_MIN = 100;
 const PATIENCE_MS_MAX = 1_000;
-/**
- * The wait for returning clients lasts at most this share of the last batch's duration. A wait below the minimum is
- * skipped.
- */
-const RETURN_SHARE = 1 / 2;
-const RETURN_MS_MIN = 1;
-const RETURN_MS_MAX = 25;
 /** A batch that waits for a lock is divided into at most this many, so that most of its clients get past the lock. */
 const PARTS_MAX = 64;
 
@@ -158,8 +151,8 @@ export class Scheduler {
     const { clock } = this.#host;
     const startMs = clock.monotonicMs();
     await this.#runPatiently(jobs);
-    const waitMs = Math.min(RETURN_SHARE * (clock.monotonicMs() - startMs), RETURN_MS_MAX);
-    const returning = waitMs >= RETURN_MS_MIN ? this.#returning.expect(jobs, waitMs) : undefined;
+    const waitMs = returnMsOf(jobs, clock.monotonicMs() - startMs);
+    const returning = waitMs > 0 ? this.#returning.expect(jobs, waitMs) : undefined;
     if (returning !== undefined) await this.#endsWithin(waitMs, returning);
   }
 
