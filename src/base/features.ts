@@ -28,6 +28,8 @@ export const VERSIONS = {
       objectRows: 5,
       /** A store may confirm PD's leader itself, by asking another member of PD, the witness, for its term. */
       timestampWitness: 5,
+      /** A get may carry the term of the follower in its sender's process, which saves the leader a ReadIndex. */
+      readWitness: 5,
     },
   },
   /** The protocol between the members of a shared database and its owner. */

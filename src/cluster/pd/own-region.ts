@@ -11,6 +11,7 @@ import { FAMILY_DEFAULT } from '../../engine/key.js';
 import { NO_ROWS, RegionReader, TIME_UNKNOWN } from '../raftstore/mvcc/region-reader.js';
 import type { OpenedStore } from '../raftstore/open-store.js';
 import type { Peer } from '../raftstore/peer.js';
+import { formsQuorum, witnessReportOf } from '../raftstore/read/witness.js';
 import type { InitialRegion } from '../raftstore/region/initial-regions.js';
 import { voterStores } from '../raftstore/region/metadata.js';
 import type { NodeClocks } from '../raftstore/time/node-clocks.js';
@@ -87,31 +88,22 @@ export class OwnRegion {
     return peer?.region.stores.get(peer.leader) ?? 0;
   }
 
-  /**
-   * Returns this member's report as a witness (link/witness.ts). A peer adopts a new term before it sends any vote in
-   * it, so the report proves that this member has not helped to elect a later leader. A member that has not heard from
-   * a leader since its start reports nothing, because its disk may have been set back.
-   */
+  /** Returns this member's report as a witness (link/witness.ts). */
   witnessReport(): TermResult {
-    const peer = this.#peer;
-    const isIntact = peer?.problem === '' && peer.corruption === '' && peer.region.state === 'live';
-    if (isIntact && !peer.isLeader && peer.leader !== 0 && peer.region.confState.voters.includes(peer.region.peerId)) {
-      return { kind: 'term', term: peer.term, peerId: peer.region.peerId };
-    }
-    return { kind: 'term', term: 0, peerId: 0 };
+    return { kind: 'term', term: 0, peerId: 0, ...witnessReportOf(this.#peer) };
   }
 
   /**
    * Returns the peer id of the voter on a store, if this member leads in `term` and forms a quorum with that voter.
-   * Otherwise returns 0. A joint configuration needs two quorums, so it never qualifies.
+   * Otherwise returns 0.
    */
   quorumPartner(term: number, storeId: number): number {
     const peer = this.#peer;
-    if (peer?.leadsWithWholeLog !== true || peer.term !== term) return 0;
-    const { confState, stores, peerId } = peer.region;
-    const { voters, votersOutgoing } = confState;
-    if (votersOutgoing.length > 0 || voters.length > 3 || !voters.includes(peerId)) return 0;
-    return voters.find((id) => id !== peerId && stores.get(id) === storeId) ?? 0;
+    if (peer === undefined) return 0;
+    const { confState, stores } = peer.region;
+    return (
+      confState.voters.find((peerId) => stores.get(peerId) === storeId && formsQuorum(peer, { term, peerId })) ?? 0
+    );
   }
 
   /** The clocks of the other members. The leader adds those of the stores. */

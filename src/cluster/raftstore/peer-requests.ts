@@ -28,6 +28,7 @@ import { RegionReader } from './mvcc/region-reader.js';
 import { TimestampAssigner } from './mvcc/timestamp-assignment.js';
 import { WriteEvaluator } from './mvcc/write-evaluator.js';
 import { ReadQueue } from './read/read-queue.js';
+import { formsQuorum } from './read/witness.js';
 import type { RegionEntry } from './region/entry.js';
 import { assignsOwnTimestamps, type RefusedTimestamps, type RegionMeta } from './region/metadata.js';
 import { EXPIRED, EXPIRED_UNKNOWN, NOT_LEADER, OVERLOADED, refused, type Reply, written } from './responses.js';
@@ -72,6 +73,7 @@ export interface RaftParticipant {
   readonly safePoint: number;
   readonly term: number;
   readonly isLeader: boolean;
+  readonly leadsWithWholeLog: boolean;
   readonly problem: string;
   readonly hibernateUntilMs: number;
   wake(): void;
@@ -207,6 +209,7 @@ export class PeerRequests {
       },
       issuedUpTo: () => this.timestamps?.issuedUpTo ?? 0,
       env: this.#host.env,
+      witnessedIndex: (witness) => (formsQuorum(this.#peer, witness) ? this.#peer.node.committed : 0),
       leaderTerm: () => (this.#peer.isLeader && this.#peer.problem === '' ? this.#peer.term : 0),
       mayServeStaleReads: () =>
         !this.#peer.isLeader && !this.#isInstallingSnapshot && !this.#host.floor.isAbove(this.#peer.region),

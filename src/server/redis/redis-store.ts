@@ -7,6 +7,7 @@ import type { Db } from '../../engine/db.js';
 import type { OpenOptions } from '../../engine/options.js';
 import { type ClusterFlags, credentialsOf, seedAddressesOf } from '../../library/client/connect-to.js';
 import { type ConnectOptions, reachCluster } from '../../library/client/reach-cluster.js';
+import type { Nodes } from '../../library/client/routing/nodes.js';
 import { loadOptions, openAlone } from '../../library/embedded/open-workdir.js';
 import type { UserStore } from '../../redis/acl/user-store.js';
 import type { Backend } from '../../redis/backend.js';
@@ -110,9 +111,10 @@ export interface ClusterPlace extends ClusterFlags {
   readonly clusterId?: string;
   /** If true, the users of the cluster are not read, which needs no administrator's rights. */
   readonly ignoresUsers?: boolean;
-  /** A store sets these two for its own gateway. */
+  /** A store sets these three for its own gateway. */
   readonly catalogCopy?: LocalCatalog | undefined;
   readonly storeId?: number;
+  readonly witnessOf?: Nodes['witnessOf'];
 }
 
 /** @throws as `connect` and `openClusterUsers` */
@@ -126,6 +128,7 @@ export async function openClusterStore(env: Env, place: ClusterPlace): Promise<R
   const onUnreached = place.catalogCopy && warn;
   const cluster = await reachCluster(env, seedAddressesOf(place), options, place.recordHolder, onUnreached);
   cluster.nodes.localStoreId = place.storeId ?? 0;
+  cluster.nodes.witnessOf = place.witnessOf;
   const credentials = { ...options, records: place.recordHolder };
   const source = { nodes: cluster.nodes, credentials, local: place.catalogCopy };
   const opening = place.ignoresUsers === true ? undefined : openClusterUsers(env, source);

@@ -5,9 +5,10 @@
 import type { CallerCheck, TlsMaterial } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { type NodeTls, tlsOf } from '../../cluster/config/tls-files.js';
+import { localWitnessOf } from '../../cluster/raftstore/read/witness.js';
 import type { InitialRegion } from '../../cluster/raftstore/region/initial-regions.js';
 import { addressOf } from '../../cluster/rpc/address.js';
-import { type ClusterRecord, pinnedTo } from '../../cluster/rpc/messages/cluster-record.js';
+import { pinnedTo } from '../../cluster/rpc/messages/cluster-record.js';
 import type { StoreAddress } from '../../cluster/rpc/messages/status.js';
 import type { HeldCredentials } from '../../env/metrics/http-access.js';
 import type { MetricsServer } from '../../env/metrics/metrics-server.js';
@@ -19,12 +20,11 @@ import { gateOf } from '../access/http-gate.js';
 import { type AccessFiles, type NodeAccess, openNodeAccess } from '../access/node-access.js';
 import { ownUserCheck } from '../access/own-user.js';
 import type { CacheFlags } from '../redis/cache-options.js';
-import type { LocalCatalog } from '../redis/cluster-users.js';
 import type { RedisNode } from '../redis/redis-node.js';
 import type { IntegrityOptions } from './integrity-checks.js';
 import { healthOf, readinessOf, startEndpoint, warningsOf } from './node-endpoint.js';
 import { type MonitorOptions, NodeMonitor } from './node-monitor.js';
-import { DEFAULT_TIMES, startNode } from './node.js';
+import { type ClusterNode, DEFAULT_TIMES, startNode } from './node.js';
 
 export interface ServeOptions extends AccessFiles, MonitorOptions, LogOptions, IntegrityOptions {
   readonly clusterId: string;
@@ -130,7 +130,7 @@ export async function serve(options: ServeOptions): Promise<ServedNode> {
       gate: gateOf(node, access.secret, 'store'),
     };
     metrics = await startEndpoint(source, options.metrics, options.allowEverybody, tls.tls);
-    redis = await startRedis(options, node.cluster, access, tls.tls, checkCaller);
+    redis = await startRedis(options, node, access, tls.tls, checkCaller);
     return {
       address: node.server.address,
       metricsUrl: metrics?.url,
@@ -188,7 +188,7 @@ function withoutCa(tls: NodeTls): TlsMaterial {
 /** The gateway is an ordinary client of the cluster. This node's address comes first in its list. */
 async function startRedis(
   options: ServeOptions,
-  state: { readonly record: ClusterRecord; readonly access: LocalCatalog },
+  { cluster: state, regions }: ClusterNode,
   access: NodeAccess,
   tls: NodeTls | undefined,
   checkCaller: CallerCheck | undefined,
@@ -202,7 +202,8 @@ async function startRedis(
   const files = { 'tls-ca': caFile, 'tls-cert': certFile, 'tls-key': keyFile };
   const material =
     tls === undefined || redis.tls === 'none' ? undefined : redis.tls === 'server' ? withoutCa(tls) : tls;
-  const local = { recordHolder: pinnedTo(state), catalogCopy: state.access, storeId };
+  const witnessOf = (regionId: number) => localWitnessOf(regions, regionId);
+  const local = { recordHolder: pinnedTo(state), catalogCopy: state.access, storeId, witnessOf };
   const { startRedisNode } = await import('../redis/redis-node.js');
   return startRedisNode({
     workdir: undefined,

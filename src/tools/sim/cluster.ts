@@ -6,9 +6,12 @@
 import { AssertionError } from '../../base/assert.js';
 import type { Env, LogFields, SharedSecret } from '../../base/env.js';
 import { CorruptionError, NokvError } from '../../base/errors.js';
+import { localWitnessOf } from '../../cluster/raftstore/read/witness.js';
 import type { InitialRegion } from '../../cluster/raftstore/region/initial-regions.js';
+import type { Regions } from '../../cluster/raftstore/regions.js';
 import { addressOf } from '../../cluster/rpc/address.js';
 import { startJob } from '../../engine/jobs.js';
+import type { Nodes } from '../../library/client/routing/nodes.js';
 import { MembershipWatch } from './check/membership-watch.js';
 import { mustBeKept, ReplicaComparison } from './check/replica-comparison.js';
 import type { Counts } from './counts.js';
@@ -118,6 +121,8 @@ export class Cluster {
   onElection: ((leader: Store) => void) | undefined = undefined;
   /** Called when a membership change takes effect on a store. */
   onChange: (() => void) | undefined = undefined;
+  /** The replicas of each store's latest process, once it has started. */
+  readonly #replicas = new Map<Store, Regions>();
   /** The leader of each region and term. */
   readonly #leaders = new Map<string, Store>();
 
@@ -341,7 +346,17 @@ export class Cluster {
     // After a crash, recovery drops the batches behind a corrupt value at the end of the WAL, which also sets the disk
     // back.
     const isRestored = store.isRestored === true || store.flips !== undefined;
-    return runStore(this.watch?.watchStore(env, start, isRestored) ?? env, start);
+    this.#replicas.delete(store);
+    const watched = this.watch?.watchStore(env, start, isRestored) ?? env;
+    return runStore(watched, start, ({ regions }) => void this.#replicas.set(store, regions));
+  }
+
+  /** Makes the replicas of a store the witnesses of a client's reads, as if the client ran in that store's process. */
+  lendWitnesses(store: Store, nodes: Nodes): void {
+    nodes.witnessOf = (regionId) => {
+      const regions = store.machine.isRunning ? this.#replicas.get(store) : undefined;
+      return regions && localWitnessOf(regions, regionId);
+    };
   }
 
   /** Returns the function that follows the log of one process. */

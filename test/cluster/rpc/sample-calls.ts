@@ -90,7 +90,16 @@ export function samplesAt(ts: number, nowMs: number): Record<Call['kind'], reado
     piece: [{ kind: 'piece', key, bytes: value }],
     assemble: [[], [ts]].map((pieces) => ({ kind: 'assemble', family, key, pieces, expiresAt: 0 })),
     validate: [{ kind: 'validate', unchanged, startTs: ts, commitTs: ts + 1 }],
-    get: moments.map((one) => ({ kind: 'get', family, keys: [key], bytesMax: 100, at: one })),
+    get: moments.flatMap((one) =>
+      [{}, { witness: { term: 1, peerId: 2 } }].map((more) => ({
+        kind: 'get',
+        family,
+        keys: [key],
+        bytesMax: 100,
+        at: one,
+        ...more,
+      })),
+    ),
     scan: moments.map((one) => ({ kind: 'scan', ...page, at: one })),
     backup: [
       {

@@ -11,8 +11,8 @@
  *            +--- the read needs a replicated time or a timestamp ----+
  *
  * A quorum confirms the leader after the read has arrived, so no newer leader had committed a write by that arrival,
- * and the returned commit index covers all acknowledged writes. This needs no lease and no clock. One kind of read may
- * use an earlier confirmation, as explained below. The stages are:
+ * and the returned commit index covers all acknowledged writes. This needs no lease and no clock. Two kinds of read need
+ * no confirmation of their own, as explained below. The stages are:
  *
  * 1. All reads of one iteration share one ReadIndex request, by which a quorum confirms that this peer still leads.
  * 2. The reads wait until the store has applied the commit index that ReadIndex returned.
@@ -26,6 +26,10 @@
  * later leader first gets a higher timestamp from PD or refuses this one. The read is therefore served exactly as if it
  * had arrived just before that request. A read at a later timestamp needs a new request, because another leader may
  * have acknowledged a write before PD issued that timestamp.
+ *
+ * A get at a timestamp from PD may also carry the report of a follower in its sender's process, taken after PD had
+ * issued that timestamp. If that witness and this leader form a quorum in this term, they replace stage 1 (witness.ts).
+ * The report confirms only that read, because it may be older than any other read that has arrived.
  *
  * The field `at` of a read selects its snapshot:
  *
@@ -55,7 +59,7 @@ import type { ReadState } from '../../../raft/core/index.js';
 import type { BackupCall } from '../../rpc/messages/backup.js';
 import type { Call, Result } from '../../rpc/messages/calls.js';
 import type { ExecuteCall } from '../../rpc/messages/execute.js';
-import type { GetCall, ReadSnapshot, ScanCall } from '../../rpc/messages/kv.js';
+import type { GetCall, ReadSnapshot, ScanCall, Witness } from '../../rpc/messages/kv.js';
 import type { ValidateCall } from '../../rpc/messages/txn.js';
 import type { ClusterState } from '../cluster/cluster-state.js';
 import type { ExecutionHost } from '../execute/call-rows.js';
@@ -107,6 +111,8 @@ export interface ReadQueueHost {
   readonly env: Pick<Env, 'clock' | 'simulation'>;
   /** The term in which this peer leads, or 0 if it does not lead. */
   leaderTerm(): number;
+  /** Returns the commit index if this peer leads and forms a quorum with a witness, and otherwise 0. */
+  witnessedIndex(witness: Witness): number;
   /** True if this peer is a follower whose rows are fit for stale reads. */
   mayServeStaleReads(): boolean;
   /** Requests an iteration of the store's Raft loop. */
@@ -203,6 +209,11 @@ function timestampOfRead(call: Call): number {
   return call.at?.regionId === 0 && call.at.version > 0 ? call.at.version : Infinity;
 }
 
+/** Returns the witness of a get at a timestamp from PD, if it has one. */
+function witnessOfRead(call: Call): Witness | undefined {
+  return call.kind === 'get' && timestampOfRead(call) < Infinity ? call.witness : undefined;
+}
+
 export class ReadQueue {
   readonly #host: ReadQueueHost;
   /** The reads that the next ReadIndex request will cover. */
@@ -212,7 +223,7 @@ export class ReadQueue {
   #lastNumber = 0;
   #latest: Confirmation | undefined = undefined;
   /**
-   * The new reads that `#latest` may cover. A read that is queued again always waits for a new request, which paces its
+   * The new reads that `#latest` or a witness may cover. A read that is queued again always waits for a new request, which paces its
    * attempts.
    */
   #arrived: PendingRead[] = [];
@@ -247,20 +258,42 @@ export class ReadQueue {
   }
 
   take(pending: PendingRequest): void {
-    const isCovered = timestampOfRead(pending.request.call) <= (this.#latest?.issuedUpTo ?? 0);
-    if (isCovered) this.#arrived.push(pending);
+    const { call } = pending.request;
+    if (this.#isCovered(call) || witnessOfRead(call) !== undefined) this.#arrived.push(pending);
     else this.#waiting.push(pending);
   }
 
-  /** Adds the new reads to the latest ReadIndex request, or else to the next one. */
-  #shareConfirmation(): void {
-    const [reads, latest] = [this.#arrived, this.#latest];
+  #isCovered(call: Call): boolean {
+    return timestampOfRead(call) <= (this.#latest?.issuedUpTo ?? 0);
+  }
+
+  /** Confirms the new reads that need no ReadIndex request of their own, and queues the others for the next one. */
+  #confirmArrived(): void {
+    const arrived = this.#arrived;
+    const covered: PendingRead[] = [];
     this.#arrived = [];
+    for (const read of arrived) {
+      const { call } = read.request;
+      const witness = witnessOfRead(call);
+      const index = witness === undefined ? 0 : this.#host.witnessedIndex(witness);
+      if (index === 0) {
+        (this.#isCovered(call) ? covered : this.#waiting).push(read);
+        continue;
+      }
+      this.#host.env.simulation?.reach('witness confirms a read');
+      this.#readable.push({ index, reads: [read] });
+    }
+    if (covered.length > 0) this.#shareConfirmation(covered);
+    this.answer();
+  }
+
+  /** Adds reads to the latest ReadIndex request, or else to the next one. */
+  #shareConfirmation(reads: readonly PendingRead[]): void {
+    const latest = this.#latest;
     const isValid = latest !== undefined && latest.term === this.#host.leaderTerm();
     if (isValid && latest.index > 0) {
       this.#host.env.simulation?.reach('read shares an earlier confirmation');
       this.#readable.push({ index: latest.index, reads });
-      this.answer();
       return;
     }
     const group = (isValid ? this.#confirming.get(latest.number) : undefined) ?? this.#waiting;
@@ -314,7 +347,7 @@ export class ReadQueue {
 
   /** Starts one ReadIndex request for all queued reads. The peer calls this once per iteration. */
   requestReadIndex(): void {
-    if (this.#arrived.length > 0) this.#shareConfirmation();
+    if (this.#arrived.length > 0) this.#confirmArrived();
     if (this.#waiting.length === 0) return;
     const number = ++this.#lastNumber;
     const term = this.#host.leaderTerm();

@@ -143,6 +143,12 @@ export interface ReadSnapshot {
   readonly regionId: number;
 }
 
+/** The report of a follower that it was still in a term after the caller had begun (raftstore/read/witness.ts). */
+export interface Witness {
+  readonly term: number;
+  readonly peerId: number;
+}
+
 export interface GetCall {
   readonly kind: 'get';
   readonly family: number;
@@ -158,6 +164,8 @@ export interface GetCall {
   readonly withVersions?: boolean | undefined;
   /** Marks the read of a reservation's holder within its client (`isKeepAlive`). It is not sent. */
   readonly hasGrant?: boolean;
+  /** Set by a client in the process of a store that follows the region. It is taken when the request is sent. */
+  readonly witness?: Witness | undefined;
 }
 
 export interface FoundValue {

@@ -3,7 +3,7 @@
  * call itself.
  */
 
-import { union } from '../../../base/bytes/schema.js';
+import { int, struct, union } from '../../../base/bytes/schema.js';
 import { VERSIONS } from '../../../base/features.js';
 import { KIND_REQUEST } from '../format.js';
 import type { FrameWriter } from '../net/frame-writer.js';
@@ -17,10 +17,11 @@ import type { FieldReader } from './field-reader.js';
 import { FOLLOW_CALLS, SURVEY_TRAILER } from './follow-codec.js';
 import { BULK_CALLS } from './ingest-codec.js';
 import { readKvCall, writeKvCall } from './kv-codec.js';
-import type { KvCall } from './kv.js';
+import type { GetCall, KvCall, Witness } from './kv.js';
 import { PD_CALLS, TIMESTAMP_TRAILER } from './pd-codec.js';
 import { STATUS_TRAILER } from './status-codec.js';
 import { CALL_AFTER, CALL_EXECUTE, CALL_OF_HOLDER, CALL_OF_RESTORE } from './tags.js';
+import { Trailer } from './trailer.js';
 import { readTxnCall, writeTxnCall } from './txn-codec.js';
 import type { TxnCall } from './txn.js';
 
@@ -32,6 +33,10 @@ const CALLS = union<Exclude<Call, KvCall | TxnCall | ExecuteCall>, 'kind'>('kind
   ...CHANGES_CALLS,
   ...FOLLOW_CALLS,
   ...PD_CALLS,
+});
+
+const GET_TRAILER = new Trailer<Pick<GetCall, 'witness'>>({
+  witness: [1, struct<Witness>({ term: int, peerId: int })],
 });
 
 /** `protocol` is the protocol version of the connection. */
@@ -66,7 +71,8 @@ export function writeRequest(
     writer.varint(call.holder);
   }
   writeCall(writer, call);
-  if (call.kind === 'report') STATUS_TRAILER.write(writer, call.status, protocol);
+  if (call.kind === 'get' && call.witness !== undefined) GET_TRAILER.write(writer, call, protocol);
+  else if (call.kind === 'report') STATUS_TRAILER.write(writer, call.status, protocol);
   else if (call.kind === 'timestamp') TIMESTAMP_TRAILER.write(writer, call, protocol);
   else if (call.kind === 'survey') SURVEY_TRAILER.write(writer, call, protocol);
   else if (call.kind === 'record' && call.merge !== undefined) RECORD_TRAILER.write(writer, call.merge, protocol);
@@ -123,6 +129,7 @@ export function readRequest(reader: FieldReader): Request {
 
 function withTrailer(call: Call, reader: FieldReader): Call {
   if (reader.isDone) return call;
+  if (call.kind === 'get') return GET_TRAILER.read(reader, call);
   if (call.kind === 'report') return { ...call, status: STATUS_TRAILER.read(reader, call.status) };
   if (call.kind === 'timestamp') return TIMESTAMP_TRAILER.read(reader, call);
   if (call.kind === 'survey') return SURVEY_TRAILER.read(reader, call);

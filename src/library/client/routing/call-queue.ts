@@ -30,6 +30,7 @@ import { MIB } from '../../../base/limits.js';
 import { causeClause } from '../../../base/text/one-statement.js';
 import { backoffMs, withJitter } from '../../../base/time/backoff.js';
 import type { Call, Failure, Result, RpcResponse } from '../../../cluster/rpc/messages/calls.js';
+import type { Witness } from '../../../cluster/rpc/messages/kv.js';
 import type { ClientConnection } from '../../../cluster/rpc/net/client-connection.js';
 import { isKeepAlive } from '../../../cluster/rpc/request-cost.js';
 import { Refusals } from './backlog.js';
@@ -115,6 +116,10 @@ export class CallQueue implements PendingCallHost {
 
   nowMs(): number {
     return this.#env.clock.monotonicMs();
+  }
+
+  witnessOf(regionId: number): Witness | undefined {
+    return this.#nodes?.witnessOf?.(regionId);
   }
 
   get isClosed(): boolean {

@@ -14,6 +14,7 @@ import {
   type ClusterRecord,
   type RecordHolder,
 } from '../../../cluster/rpc/messages/cluster-record.js';
+import type { Witness } from '../../../cluster/rpc/messages/kv.js';
 import type { NodeStatus } from '../../../cluster/rpc/messages/status.js';
 import type { Caller, CallerIdentity } from '../../../cluster/rpc/net/caller.js';
 import type { PendingRequest, ClientConnection } from '../../../cluster/rpc/net/client-connection.js';
@@ -49,6 +50,8 @@ export class Nodes {
   readonly routes: Routes;
   /** The store that runs in this process, or 0. */
   localStoreId = 0;
+  /** Returns the current report of that store's replica of a region, if the replica can confirm its leader. */
+  witnessOf: ((regionId: number) => Witness | undefined) | undefined = undefined;
   readonly #env: Env;
   readonly #pool: ConnectionPool;
   #identity: CallerIdentity;

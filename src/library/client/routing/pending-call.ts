@@ -3,6 +3,7 @@
  */
 
 import type { Call, Request, Result, RpcResponse } from '../../../cluster/rpc/messages/calls.js';
+import type { Witness } from '../../../cluster/rpc/messages/kv.js';
 import { type Caller, WORST_DRIFT } from '../../../cluster/rpc/net/caller.js';
 import type { PendingRequest, ClientConnection } from '../../../cluster/rpc/net/client-connection.js';
 import { costOf, isReadWork, sizeOfOperations } from '../../../cluster/rpc/request-cost.js';
@@ -13,6 +14,8 @@ import type { CongestionWindow, WindowEntry } from './congestion-window.js';
 export interface PendingCallHost {
   readonly clientId: number;
   nowMs(): number;
+  /** See `Nodes.witnessOf`. */
+  witnessOf(regionId: number): Witness | undefined;
   onResponse(pending: PendingCall, answer: RpcResponse): void;
   onConnectionLost(pending: PendingCall, reason: Error): void;
 }
@@ -152,9 +155,14 @@ export class PendingCall implements PendingRequest, WindowEntry {
     };
   }
 
-  /** Returns the call with the start time of a watch converted to the clock of the receiving node. */
+  /**
+   * Returns the call of this attempt. A get has the current report of the local witness, which is thus later than the
+   * start of the get and than its timestamp. The start time of a watch is converted to the clock of the receiving node.
+   */
   #callFor(caller: Caller): Call {
     const { call } = this;
+    const witness = call.kind === 'get' ? this.#host.witnessOf(this.regionId) : undefined;
+    if (call.kind === 'get' && witness !== undefined) return { witness, ...call };
     if (call.kind !== 'changes' || call.after !== undefined) return call;
     return { ...call, sinceMs: this.clocks?.get(caller) ?? caller.nodeClockAt(call.sinceMs) };
   }

@@ -7,7 +7,7 @@ import { AssertionError } from '../../../base/assert.js';
 import type { Env, LogFields } from '../../../base/env.js';
 import { NokvError } from '../../../base/errors.js';
 import { type PdMemberOptions, startPdMember } from '../../../server/pd/member.js';
-import { type NodeOptions, startNode } from '../../../server/store/node.js';
+import { type ClusterNode, type NodeOptions, startNode } from '../../../server/store/node.js';
 import { meteredEvaluators } from './evaluators.js';
 import { CLUSTER_ID, ENGINE, WORKDIR } from './workdir.js';
 
@@ -28,7 +28,7 @@ export type StoreStart = Omit<NodeOptions, 'workdir' | 'clusterId'>;
 export type PdStart = Omit<PdMemberOptions, 'workdir' | 'clusterId'>;
 
 /** Runs a store. It rejects if the store cannot start, or stops by itself. */
-export async function runStore(env: Env, start: StoreStart): Promise<never> {
+export async function runStore(env: Env, start: StoreStart, onStart?: (node: ClusterNode) => void): Promise<never> {
   return new Promise((_resolve, reject) => {
     const options = {
       ...COMMON_OPTIONS,
@@ -39,7 +39,7 @@ export async function runStore(env: Env, start: StoreStart): Promise<never> {
       raftLog: { segmentBytes: 32_768, cacheBytes: 4096 },
       limits: { keptBytes: 8192, keptBytesMax: 16_384 },
     };
-    startNode(watchFailures(env, reject), options).catch(reject);
+    startNode(watchFailures(env, reject), options).then(onStart).catch(reject);
   });
 }
 

@@ -3,8 +3,13 @@
  * they share.
  */
 
+import type { Env } from '../../../base/env.js';
+import { ClusterClient as ByteClient } from '../../../library/client/cluster-client.js';
 import { isHistoryGone } from '../../../library/client/history-hold.js';
-import { type ClusterClient, connectWithEnv } from '../../../library/client/index.js';
+import type { ClusterClient } from '../../../library/client/index.js';
+import { reachCluster } from '../../../library/client/reach-cluster.js';
+import { OpenClient } from '../../../library/client/typed/client-view.js';
+import { callFormat, ROOT_ROWS } from '../../../library/encoding/call-options.js';
 import { History } from '../check/history.js';
 import { TransactionHistory } from '../check/transaction-history.js';
 import { later } from '../faults/actions.js';
@@ -126,12 +131,20 @@ export class Users {
     world.note(`${what} works`);
   }
 
+  /** In every second seed, each client has the witnesses of one store, as the gateway of that store would. */
+  async #connect(env: Env, number: number, timeoutMs: number): Promise<ClusterClient> {
+    const { cluster, world } = this.#run;
+    const { calls, nodes } = await reachCluster(env, cluster.addresses, { timeoutMs });
+    const store = cluster.stores[number % cluster.stores.length];
+    if (store !== undefined && world.seed % 2 === 0) cluster.lendWitnesses(store, nodes);
+    return new OpenClient(new ByteClient(env, calls, nodes), callFormat(ROOT_ROWS, {})) as unknown as ClusterClient;
+  }
+
   /** Starts a client on a new machine. The task's result is false if the workload ends before a store responds. */
   #start(isOver: () => boolean, timeoutMs: number, work: Work): Task<boolean> {
-    const { addresses } = this.#run.cluster;
     const main = async ({ name, machine, env, sleep }: Actor): Promise<boolean> => {
       while (!isOver()) {
-        const db = await attempt(env, () => connectWithEnv(env, addresses, { timeoutMs }));
+        const db = await attempt(env, () => this.#connect(env, number, timeoutMs));
         if (db !== undefined) return work(db, this.hostOf(name, { sleep, isOver }), machine);
       }
       return false;
