@@ -27,12 +27,14 @@ interface Bench {
 }
 
 /** Starts PD and a client that knows the leader and its distance. */
-async function start(version = 5, delayUs = DELAY_US): Promise<Bench> {
-  const pd = new PdWorld(1);
+async function start(version = 5, delayUs = DELAY_US, pdSize = 3): Promise<Bench> {
+  const pd = new PdWorld(1, pdSize);
   await pd.start();
   await pd.setVersion(version);
+  await pd.until(() => pd.pdLeader() !== undefined);
   pd.setDistance(1, delayUs);
   const client = pd.client(undefined, 3000);
+  client.discoverMembers({ load: () => [], save: () => undefined });
   for (let i = 0; i < 3; i++) await pd.settled(client.ids(1).catch(() => 0));
   await pd.settled(pd.ask(client));
   await pd.pass(20);
@@ -67,10 +69,11 @@ describe('a client of PD', () => {
   });
 
   it.each([
-    ['below cluster version 5', 4, DELAY_US],
-    ['if the leader is near', 5, 100],
-  ])('asks no witness %s', async (_name, version, delayUs) => {
-    expect(await resultsOfOne(await start(version, delayUs))).toEqual(CONFIRMED);
+    ['below cluster version 5', 4, DELAY_US, 3],
+    ['if the leader is near', 5, 100, 3],
+    ['if PD has five members', 5, DELAY_US, 5],
+  ])('asks no witness %s', async (_name, version, delayUs, pdSize) => {
+    expect(await resultsOfOne(await start(version, delayUs, pdSize))).toEqual(CONFIRMED);
   });
 
   it.each<[string, Bench['tamper']]>([

@@ -234,7 +234,7 @@ export class PdLink implements Pd, PdRequestHost {
       return;
     }
     if (request instanceof TimestampRequest && request.attempts === 1 && connection === this.#leader) {
-      request.witness = this.#witnesses.ask(connection, this.#connections, () => (request.isSent = true));
+      request.witness = this.#witnesses.ask(connection, this.#members, () => (request.isSent = true));
     }
     connection.send(request);
   }

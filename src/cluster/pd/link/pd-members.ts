@@ -18,7 +18,7 @@ export interface MemberMemory {
 /** Opens a connection. It refuses any other node than `storeId`, unless that is 0. */
 export type Connect = (address: string, storeId: number) => PdConnection;
 
-/** PD has at most three members. The rest is room for members that have moved. */
+/** This leaves room for members that have moved. */
 const LEARNED_MAX = 16;
 const TIMEOUT_MS = 1_000;
 const STATUS_REQUEST = {
@@ -33,6 +33,8 @@ const STATUS_REQUEST = {
 export class PdMembers {
   /** The configured connections, followed by the learned ones. */
   connections: readonly PdConnection[];
+  /** The number of PD's voters in the latest answer of a member, or 0 before the first one. */
+  voters = 0;
   readonly #configured: readonly PdConnection[];
   readonly #connect: Connect;
   /** By the store id of the member. */
@@ -63,10 +65,11 @@ export class PdMembers {
         this.#asking.delete(connection);
         if (result?.kind !== 'status' || this.#memory === undefined) return;
         const { stores, regions } = result.status;
-        this.#learn(
-          stores,
-          regions.some(({ regionId, role }) => regionId === PD_REGION && role === 'leader'),
-        );
+        const region = regions.find(({ regionId }) => regionId === PD_REGION);
+        const voters = region?.members.filter(({ role }) => role === 'voter').length ?? 0;
+        // A member that is still joining knows no voter.
+        if (voters > 0) this.voters = voters;
+        this.#learn(stores, region?.role === 'leader');
         this.#memory.save(Array.from(this.#learned, ([storeId, { address }]) => ({ storeId, address })));
       },
       onConnectionLost: () => this.#asking.delete(connection),

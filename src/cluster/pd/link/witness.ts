@@ -18,11 +18,13 @@
 import type { Clock, Timer } from '../../../base/env.js';
 import { hasFeature } from '../../../base/features.js';
 import { Backoff } from '../../../base/time/backoff.js';
+import { WITNESSED_VOTERS_MAX } from '../../raftstore/read/witness.js';
 import { NEAR_MS } from '../../raftstore/rounds.js';
 import type { Request, RpcResponse } from '../../rpc/messages/calls.js';
 import type { TermResult, UnconfirmedResult } from '../../rpc/messages/pd.js';
 import type { PendingRequest } from '../../rpc/net/client-connection.js';
 import type { PdConnection } from './pd-connection.js';
+import type { PdMembers } from './pd-members.js';
 
 /** A member that has failed as a witness is not asked for this long. The pause doubles with each further failure. */
 const PAUSE_MS_MIN = 200;
@@ -75,14 +77,14 @@ export class Witnesses {
   }
 
   /**
-   * Asks the nearest fit member other than `leader` for its term. Returns undefined if there is none, or if the leader
-   * is so near that the extra request would cost more than it saves.
+   * Asks the nearest fit member other than `leader` for its term. Returns undefined if there is none, if the two
+   * would be no quorum, or if the leader is so near that the extra request would cost more than it saves.
    * @param onSend is called when the question is sent, and must keep later callers out of the request
    */
-  ask(leader: PdConnection, members: readonly PdConnection[], onSend: () => void): WitnessQuestion | undefined {
-    if (leader.roundTripMs <= NEAR_MS || !knowsWitnesses(leader)) return undefined;
+  ask(leader: PdConnection, { connections, voters }: PdMembers, onSend: () => void): WitnessQuestion | undefined {
+    if (voters > WITNESSED_VOTERS_MAX || leader.roundTripMs <= NEAR_MS || !knowsWitnesses(leader)) return undefined;
     let nearest: PdConnection | undefined;
-    for (const member of members) {
+    for (const member of connections) {
       const isFit = member.isResponsive && member.storeId !== leader.storeId && knowsWitnesses(member);
       if (!isFit || this.#pauseOf(member).isActive) continue;
       if (nearest === undefined || distanceOf(member) < distanceOf(nearest)) nearest = member;
