@@ -15,9 +15,11 @@
  */
 
 import { CorruptionError } from '../../base/errors.js';
+import { hasFeature } from '../../base/features.js';
 import { overlaps } from '../../base/key-range.js';
 import { HardState, type Snapshot } from '../../raft/core/index.js';
 import type { RaftLogStore } from '../../raft/log/raft-log-store.js';
+import type { Witness } from '../rpc/messages/kv.js';
 import type { ReplicaRole } from '../rpc/messages/status.js';
 import type { ClusterState } from './cluster/cluster-state.js';
 import { storedFrozenPeers } from './cluster/frozen-row.js';
@@ -25,6 +27,7 @@ import { regionPut } from './cluster/initial-metadata.js';
 import type { Fitness } from './fitness/fitness.js';
 import type { LogBudget } from './fitness/log-budget.js';
 import { Peer, type PeerHost } from './peer.js';
+import { witnessReportOf } from './read/witness.js';
 import type { BootstrapAgreement } from './region/bootstrap-agreement.js';
 import { assignsOwnTimestamps, type RegionMeta, type RegionDependency } from './region/metadata.js';
 import { regionKey, type StoreRow } from './region/store-rows.js';
@@ -122,6 +125,13 @@ export class Regions {
 
   isFrozen({ region }: Peer): boolean {
     return this.frozen.size > 0 && region.state === 'live' && this.frozen.has(region.peerId);
+  }
+
+  /** Returns the report with which a client in this store's process accompanies its reads of a region. */
+  witnessOf(regionId: number): Witness | undefined {
+    if (!hasFeature('cluster', this.cluster.record.version, 'readWitness')) return undefined;
+    const peer = this.peers.get(regionId);
+    return peer === undefined || this.isFrozen(peer) ? undefined : witnessReportOf(peer);
   }
 
   /** Asks the store to process the peer in its next iteration. */

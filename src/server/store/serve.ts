@@ -5,7 +5,6 @@
 import type { CallerCheck, TlsMaterial } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { type NodeTls, tlsOf } from '../../cluster/config/tls-files.js';
-import { localWitnessOf } from '../../cluster/raftstore/read/witness.js';
 import type { InitialRegion } from '../../cluster/raftstore/region/initial-regions.js';
 import { addressOf } from '../../cluster/rpc/address.js';
 import { pinnedTo } from '../../cluster/rpc/messages/cluster-record.js';
@@ -202,7 +201,7 @@ async function startRedis(
   const files = { 'tls-ca': caFile, 'tls-cert': certFile, 'tls-key': keyFile };
   const material =
     tls === undefined || redis.tls === 'none' ? undefined : redis.tls === 'server' ? withoutCa(tls) : tls;
-  const witnessOf = (regionId: number) => localWitnessOf(regions, regionId);
+  const witnessOf = (regionId: number) => regions.witnessOf(regionId);
   const local = { recordHolder: pinnedTo(state), catalogCopy: state.access, storeId, witnessOf };
   const { startRedisNode } = await import('../redis/redis-node.js');
   return startRedisNode({

@@ -6,7 +6,6 @@
 import { AssertionError } from '../../base/assert.js';
 import type { Env, LogFields, SharedSecret } from '../../base/env.js';
 import { CorruptionError, NokvError } from '../../base/errors.js';
-import { localWitnessOf } from '../../cluster/raftstore/read/witness.js';
 import type { InitialRegion } from '../../cluster/raftstore/region/initial-regions.js';
 import type { Regions } from '../../cluster/raftstore/regions.js';
 import { addressOf } from '../../cluster/rpc/address.js';
@@ -353,10 +352,8 @@ export class Cluster {
 
   /** Makes the replicas of a store the witnesses of a client's reads, as if the client ran in that store's process. */
   lendWitnesses(store: Store, nodes: Nodes): void {
-    nodes.witnessOf = (regionId) => {
-      const regions = store.machine.isRunning ? this.#replicas.get(store) : undefined;
-      return regions && localWitnessOf(regions, regionId);
-    };
+    nodes.witnessOf = (regionId) =>
+      store.machine.isRunning ? this.#replicas.get(store)?.witnessOf(regionId) : undefined;
   }
 
   /** Returns the function that follows the log of one process. */

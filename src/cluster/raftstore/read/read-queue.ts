@@ -11,8 +11,8 @@
  *            +--- the read needs a replicated time or a timestamp ----+
  *
  * A quorum confirms the leader after the read has arrived, so no newer leader had committed a write by that arrival,
- * and the returned commit index covers all acknowledged writes. This needs no lease and no clock. Two kinds of read need
- * no confirmation of their own, as explained below. The stages are:
+ * and the returned commit index covers all acknowledged writes. This needs no lease and no clock. Two kinds of read
+ * need no confirmation of their own, as explained below. The stages are:
  *
  * 1. All reads of one iteration share one ReadIndex request, by which a quorum confirms that this peer still leads.
  * 2. The reads wait until the store has applied the commit index that ReadIndex returned.
@@ -223,8 +223,8 @@ export class ReadQueue {
   #lastNumber = 0;
   #latest: Confirmation | undefined = undefined;
   /**
-   * The new reads that `#latest` or a witness may cover. A read that is queued again always waits for a new request, which paces its
-   * attempts.
+   * The new reads that `#latest` or a witness may cover. A read that is queued again always waits for a new request,
+   * which paces its attempts.
    */
   #arrived: PendingRead[] = [];
   /** The reads that are confirmed and wait for their index to be applied. */

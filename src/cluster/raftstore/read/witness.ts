@@ -6,10 +6,25 @@
  * PD's timestamps (pd/link/witness.ts) and the reads of a store's gateway (read-queue.ts) are confirmed in this way.
  */
 
-import { hasFeature } from '../../../base/features.js';
 import type { Witness } from '../../rpc/messages/kv.js';
-import type { Peer } from '../peer.js';
-import type { Regions } from '../regions.js';
+import type { RegionMeta } from '../region/metadata.js';
+
+/** The parts of a Peer that the rules read. */
+interface Participant {
+  readonly region: RegionMeta;
+  readonly term: number;
+}
+
+interface Leader extends Participant {
+  readonly leadsWithWholeLog: boolean;
+}
+
+interface Follower extends Participant {
+  readonly isLeader: boolean;
+  readonly leader: number;
+  readonly problem: string;
+  readonly corruption: string;
+}
 
 /** A leader and one witness are a majority of at most this many voters. */
 export const WITNESSED_VOTERS_MAX = 3;
@@ -19,7 +34,7 @@ export const WITNESSED_VOTERS_MAX = 3;
  * vote in it, so the report proves that this peer has not helped to elect a later leader. A peer that has not heard
  * from a leader since its start reports nothing, because its disk may have been set back.
  */
-export function witnessReportOf(peer: Peer | undefined): Witness | undefined {
+export function witnessReportOf(peer: Follower | undefined): Witness | undefined {
   const isIntact = peer?.problem === '' && peer.corruption === '' && peer.region.state === 'live';
   if (!isIntact || peer.isLeader || peer.leader === 0) return undefined;
   const { confState, peerId } = peer.region;
@@ -30,17 +45,10 @@ export function witnessReportOf(peer: Peer | undefined): Witness | undefined {
  * True if a peer leads in the term of a witness, and forms a quorum with that witness. A joint configuration needs two
  * quorums, so it never qualifies.
  */
-export function formsQuorum(leader: Pick<Peer, 'leadsWithWholeLog' | 'term' | 'region'>, witness: Witness): boolean {
+export function formsQuorum(leader: Leader, witness: Witness): boolean {
   if (!leader.leadsWithWholeLog || leader.term !== witness.term) return false;
   const { confState, peerId } = leader.region;
   const { voters, votersOutgoing } = confState;
   if (votersOutgoing.length > 0 || voters.length > WITNESSED_VOTERS_MAX) return false;
   return witness.peerId !== peerId && voters.includes(peerId) && voters.includes(witness.peerId);
-}
-
-/** Returns the report with which a client in the process of a store accompanies its reads of a region. */
-export function localWitnessOf(regions: Regions, regionId: number): Witness | undefined {
-  if (!hasFeature('cluster', regions.cluster.record.version, 'readWitness')) return undefined;
-  const peer = regions.peers.get(regionId);
-  return peer === undefined || regions.isFrozen(peer) ? undefined : witnessReportOf(peer);
 }

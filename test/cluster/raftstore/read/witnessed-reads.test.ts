@@ -1,7 +1,6 @@
 /** Gets that carry the report of a follower in place of a ReadIndex, on a whole cluster. */
 
 import { afterEach, expect, it, vi } from 'vitest';
-import { localWitnessOf } from '../../../../src/cluster/raftstore/read/witness.js';
 import type { Witness } from '../../../../src/cluster/rpc/messages/kv.js';
 import { FAMILY_DEFAULT } from '../../../../src/engine/key.js';
 import { resultOf } from '../../../../src/library/client/cluster-calls.js';
@@ -22,7 +21,7 @@ async function start(stores = [1, 2, 3]) {
   await world.until(() => others.every((storeId) => world.peer(storeId)?.leader !== 0));
   const reaching = reachCluster(world.clientEnv(), [world.address(leader)], { timeoutMs: 3_000 });
   const { calls, nodes } = await world.settled(reaching);
-  const reportOf = (storeId: number): Witness | undefined => localWitnessOf(world.nodes.get(storeId)!.regions, 1);
+  const reportOf = (storeId: number): Witness | undefined => world.nodes.get(storeId)!.regions.witnessOf(1);
   nodes.witnessOf = () => reportOf(others[0]!);
   const get = async (hasTimestamp = true): Promise<string | undefined> => {
     const at = hasTimestamp ? await calls.snapshot() : undefined;

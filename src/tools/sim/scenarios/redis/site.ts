@@ -72,7 +72,7 @@ export class Site {
       if (store !== undefined) run.cluster.lendWitnesses(store, cluster.nodes);
       return { machine, env: own, served: await serveRedis(own, cluster, true) };
     };
-    // The first gateway chooses the node for its timestamps, and has its reads witnessed, as a gateway inside store 1 would.
+    // The first gateway gets its timestamps and its witnesses as a gateway inside store 1 would.
     const near = await start('gateway-1', GATEWAY_OFFSET_MS, 1);
     const far = await start('gateway-2', -GATEWAY_OFFSET_MS);
     const client = await insist(env, () => connectWithEnv(env, addresses));
