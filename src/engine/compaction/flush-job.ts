@@ -6,10 +6,13 @@
  * be retried with another file number.
  */
 
-import { detach } from '../../base/bytes/bytes.js';
+import { detach, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { JobEnv } from '../../base/env.js';
 import { entryKeyLength, entryKeyStart, entrySeq, entryValueLength, entryValueStart, entryVersion } from '../entry.js';
-import { Memtable } from '../memtable/memtable.js';
+import { MemoryFile } from '../files/memory-file.js';
+import type { EntryCursor } from '../iterators/entry-cursor.js';
+import { ArenaPool } from '../memtable/arena-pool.js';
+import { indexBytesFor, Memtable } from '../memtable/memtable.js';
 import { RangeTombstones } from '../range-tombstones.js';
 import { DropRules, KeptFragments } from './drop-rules.js';
 import { ALL_KEYS, type FlushJob, type FlushResult } from './job-spec.js';
@@ -17,21 +20,18 @@ import { Rewriter } from './rewriter.js';
 import type { TableAccess } from './table-access.js';
 import { TableOutputs } from './table-outputs.js';
 
+const SPARE_IDENTITY = '0'.repeat(16);
+
+/** The objects that work on each entry of a flush, except for the table builder. */
+interface FlushPipeline {
+  readonly cursor: EntryCursor;
+  readonly rewriter: Rewriter;
+  readonly outputs: TableOutputs;
+}
+
 /** Runs the job; the generator's return value is its result. */
 export function* runFlush(spec: FlushJob, env: JobEnv, access: TableAccess): Generator<void, FlushResult, void> {
-  const memtable = Memtable.attach(spec.memtable);
-  const tombstones = tombstonesOf(memtable);
-  const olderRanges = spec.olderRanges ?? [ALL_KEYS];
-  const outputs = new TableOutputs(env, access, {
-    directory: spec.directory,
-    identitySeed: spec.identitySeed,
-    fileNumbers: { first: spec.fileNumber, count: 1 },
-    targetTableBytes: Number.MAX_SAFE_INTEGER,
-    fragments: new KeptFragments(tombstones, spec.retention, olderRanges),
-  });
-  const rules = new DropRules(spec.retention, tombstones, olderRanges);
-  const cursor = memtable.newCursor();
-  const rewriter = new Rewriter(cursor, rules, outputs, undefined, spec.cancel);
+  const { cursor, rewriter, outputs } = pipelineOf(spec, env, access);
   let isDone = false;
   try {
     yield* rewriter.run();
@@ -46,6 +46,38 @@ export function* runFlush(spec: FlushJob, env: JobEnv, access: TableAccess): Gen
     cursor.close();
     if (!isDone) outputs.abort();
   }
+}
+
+/**
+ * Returns an unused instance of each class that works on the entries of a flush like this one. The instances refer to
+ * no file, and not to the memtable. `access` must have builder memory of its own.
+ *
+ * V8 holds hidden classes weakly. A garbage collection between two flushes would find no instance of them, and discard
+ * all code that was optimized for them, which doubles the cost of the next flush. The worker prevents that by keeping
+ * this result. It must be created again after each flush, because V8 replaces a hidden class when a field first holds a
+ * large number.
+ */
+export function spareFlushObjects(spec: FlushJob, env: JobEnv, access: TableAccess): readonly object[] {
+  const { kind } = spec.memtable;
+  const arena = new ArenaPool(0, indexBytesFor(kind, 0), 0).acquire();
+  const memtable = { ...spec.memtable, ...arena, rangeTombstones: [] };
+  return [pipelineOf({ ...spec, memtable }, env, access), access.create(new MemoryFile('', EMPTY_BYTES), 0, SPARE_IDENTITY, 0)];
+}
+
+function pipelineOf(spec: FlushJob, env: JobEnv, access: TableAccess): FlushPipeline {
+  const memtable = Memtable.attach(spec.memtable);
+  const tombstones = tombstonesOf(memtable);
+  const olderRanges = spec.olderRanges ?? [ALL_KEYS];
+  const outputs = new TableOutputs(env, access, {
+    directory: spec.directory,
+    identitySeed: spec.identitySeed,
+    fileNumbers: { first: spec.fileNumber, count: 1 },
+    targetTableBytes: Number.MAX_SAFE_INTEGER,
+    fragments: new KeptFragments(tombstones, spec.retention, olderRanges),
+  });
+  const rules = new DropRules(spec.retention, tombstones, olderRanges);
+  const cursor = memtable.newCursor();
+  return { cursor, rewriter: new Rewriter(cursor, rules, outputs, undefined, spec.cancel), outputs };
 }
 
 /** Bounds are copied: the arena is recycled while tables and fragments may live on. */

@@ -65,22 +65,38 @@ export class Rewriter {
 
   /** Runs over the whole input. @throws ClosedError when cancelled; errors of input and outputs. */
   *run(): Generator<void, void, void> {
-    const input = this.#input;
-    let yieldAt = YIELD_BYTES;
     this.#checkCancelled();
-    for (input.first(); input.valid; input.next()) {
+    this.#input.first();
+    while (this.#rewritePart()) {
+      yield;
+      this.#checkCancelled();
+      this.#input.next();
+    }
+    this.#dropHeld();
+  }
+
+  /**
+   * Handles about YIELD_BYTES of entries, and stays on the last of them. Returns false at the end of the input. The
+   * loop is not part of the generator, because V8 would optimize it before the code around it has run, and start over
+   * at the end of each job.
+   */
+  #rewritePart(): boolean {
+    const input = this.#input;
+    const yieldAt = this.#work() + YIELD_BYTES;
+    for (; input.valid; input.next()) {
       const { keyBytes, keyStart, keyLength } = input;
       const shared = sharedPrefixLength(this.#key, 0, this.#keyLength, keyBytes, keyStart, keyLength);
       if (shared !== keyLength || shared !== this.#keyLength) this.#startKey(shared);
       this.#entriesIn++;
       this.#bytesIn += input.keyLength + input.valueLength;
       this.#handle();
-      if (this.#bytesIn + this.#bytesMoved + ENTRY_COST * this.#entriesIn < yieldAt) continue;
-      yieldAt = this.#bytesIn + this.#bytesMoved + ENTRY_COST * this.#entriesIn + YIELD_BYTES;
-      yield;
-      this.#checkCancelled();
+      if (this.#work() >= yieldAt) return true;
     }
-    this.#dropHeld();
+    return false;
+  }
+
+  #work(): number {
+    return this.#bytesIn + this.#bytesMoved + ENTRY_COST * this.#entriesIn;
   }
 
   /** Value-log records that no output points to any more, by file; moved ones not counted. */
