@@ -72,6 +72,7 @@ const FILL_BYTES_MIN = 384;
  * buffer.
  */
 const SHARED_ARRAY_BYTES_MIN = 8 * 1024 * 1024;
+const SHARED_VIEW_COPY_MAX = 768;
 
 /** The method of Buffer, which accepts any Uint8Array. */
 const { fill } = Buffer.prototype as {
@@ -84,6 +85,14 @@ const { fill } = Buffer.prototype as {
  */
 export function prefersBulk(array: Uint8Array, shift: number, length: number): boolean {
   return length >= FILL_BYTES_MIN && (shift & 7) !== 0 && array.length >= SHARED_ARRAY_BYTES_MIN;
+}
+
+/**
+ * True if `length` bytes should be copied out of this array with `copyThroughViews`. The alternative needs a subarray,
+ * and V8 calls into its runtime for each subarray of a memtable. Like `prefersBulk`, this only estimates speed.
+ */
+export function prefersViews(source: Uint8Array, length: number): boolean {
+  return length <= SHARED_VIEW_COPY_MAX && source.length >= SHARED_ARRAY_BYTES_MIN;
 }
 
 /**
@@ -132,7 +141,7 @@ export function copyThroughViews(
 ): void {
   let i = 0;
   for (; i + 4 <= length; i += 4) {
-    target.setUint32(targetStart + i, source.getUint32(sourceStart + i, true), true);
+    target.setInt32(targetStart + i, source.getInt32(sourceStart + i, true), true);
   }
   for (; i < length; i++) target.setUint8(targetStart + i, source.getUint8(sourceStart + i));
 }
