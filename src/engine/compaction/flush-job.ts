@@ -48,20 +48,22 @@ export function* runFlush(spec: FlushJob, env: JobEnv, access: TableAccess): Gen
   }
 }
 
+/** Returns a copy of the job that refers to a tiny, empty arena instead of its memtable, and has no encryption key. */
+export function withEmptyArena({ encryption: _key, ...spec }: FlushJob & { readonly encryption?: unknown }): FlushJob {
+  const arena = new ArenaPool(0, indexBytesFor(spec.memtable.kind, 0), 0).acquire();
+  return { ...spec, memtable: { ...spec.memtable, ...arena, rangeTombstones: [] } };
+}
+
 /**
- * Returns an unused instance of each class that works on the entries of a flush like this one. The instances refer to
- * no file, and not to the memtable. `access` must have builder memory of its own.
+ * Returns an unused instance of each class that works on the entries of a flush. `spec` is a result of
+ * `withEmptyArena`, and `access` must have builder memory of its own. No file is created.
  *
  * V8 holds hidden classes weakly. A garbage collection between two flushes would find no instance of them, and discard
- * all code that was optimized for them, which doubles the cost of the next flush. The worker prevents that by keeping
- * this result. It must be created again after each flush, because V8 replaces a hidden class when a field first holds a
- * large number.
+ * all code that was optimized for them. The worker prevents that by keeping this result. It must create the instances
+ * again after each flush, because V8 replaces a hidden class when a field first holds a large number.
  */
 export function spareFlushObjects(spec: FlushJob, env: JobEnv, access: TableAccess): readonly object[] {
-  const { kind } = spec.memtable;
-  const arena = new ArenaPool(0, indexBytesFor(kind, 0), 0).acquire();
-  const memtable = { ...spec.memtable, ...arena, rangeTombstones: [] };
-  return [pipelineOf({ ...spec, memtable }, env, access), access.create(new MemoryFile('', EMPTY_BYTES), 0, SPARE_IDENTITY, 0)];
+  return [pipelineOf(spec, env, access), access.create(new MemoryFile('', EMPTY_BYTES), 0, SPARE_IDENTITY, 0)];
 }
 
 function pipelineOf(spec: FlushJob, env: JobEnv, access: TableAccess): FlushPipeline {
@@ -76,7 +78,7 @@ function pipelineOf(spec: FlushJob, env: JobEnv, access: TableAccess): FlushPipe
     fragments: new KeptFragments(tombstones, spec.retention, olderRanges),
   });
   const rules = new DropRules(spec.retention, tombstones, olderRanges);
-  const cursor = memtable.newCursor();
+  const cursor = memtable.newPass();
   return { cursor, rewriter: new Rewriter(cursor, rules, outputs, undefined, spec.cancel), outputs };
 }
 

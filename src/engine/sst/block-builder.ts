@@ -12,8 +12,8 @@
  */
 
 import { assert } from '../../base/assert.js';
-import { copyBytes, sharedPrefixLength } from '../../base/bytes/bytes.js';
-import { putVarint } from '../../base/bytes/codec.js';
+import { copyBytes, copyThroughViews, EMPTY_BYTES, prefersViews, sharedPrefixLength } from '../../base/bytes/bytes.js';
+import { putVarint, viewOf } from '../../base/bytes/codec.js';
 import { FLAG_EXPIRY, FLAG_VERSION, NO_EXPIRY } from '../entry.js';
 import { RESTART_BYTES, RESTART_INTERVAL } from './format.js';
 
@@ -39,10 +39,16 @@ export class BlockBuilder {
   #restarts: Uint32Array = new Uint32Array(64);
   #restartCount = 0;
   #sinceRestart = 0;
+  /** A view of all of `bytes`. */
+  #view: DataView;
+  /** The last memtable arena that a value has come from, and a view of all of it. */
+  #source = EMPTY_BYTES;
+  #sourceView = viewOf(EMPTY_BYTES);
 
   /** `bytes`: where blocks are built, any content. */
   constructor(bytes: Uint8Array) {
     this.bytes = bytes;
+    this.#view = viewOf(bytes);
   }
 
   /** Length of the common prefix of a key and the last key. */
@@ -82,8 +88,7 @@ export class BlockBuilder {
     if (expiresAt !== NO_EXPIRY) at = putVarint(keys, at, expiresAt);
     copyBytes(keyBytes, keyStart + kept, keys, at, keyLength - kept);
     this.#keysAt = at + keyLength - kept;
-    copyBytes(valueBytes, valueStart, this.bytes, this.at, valueLength);
-    this.at += valueLength;
+    this.#appendValue(valueBytes, valueStart, valueLength);
     this.entries++;
     this.#keepKey(shared, keyBytes, keyStart, keyLength);
   }
@@ -122,7 +127,7 @@ export class BlockBuilder {
     if (needed <= this.bytes.length) return;
     const grown = new Uint8Array(Math.max(needed, Math.floor(this.bytes.length * 1.5)));
     grown.set(this.bytes.subarray(0, this.at));
-    this.bytes = grown;
+    this.#replaceBytes(grown);
   }
 
   /** Appends raw bytes to the current part. */
@@ -152,12 +157,31 @@ export class BlockBuilder {
     if (this.bytes.length > 4 * capacity && rest <= capacity) {
       const smaller = new Uint8Array(capacity);
       smaller.set(this.bytes.subarray(count, this.at));
-      this.bytes = smaller;
+      this.#replaceBytes(smaller);
     } else {
       this.bytes.copyWithin(0, count, this.at);
     }
     this.start -= count;
     this.at = rest;
+  }
+
+  #replaceBytes(bytes: Uint8Array): void {
+    this.bytes = bytes;
+    this.#view = viewOf(bytes);
+  }
+
+  /** Requires room. */
+  #appendValue(source: Uint8Array, start: number, length: number): void {
+    if (prefersViews(source, length)) {
+      if (source !== this.#source) {
+        this.#source = source;
+        this.#sourceView = viewOf(source);
+      }
+      copyThroughViews(this.#sourceView, start, this.#view, this.at, length);
+    } else {
+      copyBytes(source, start, this.bytes, this.at, length);
+    }
+    this.at += length;
   }
 
   #pushRestart(): void {

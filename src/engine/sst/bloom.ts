@@ -44,18 +44,20 @@ export function buildFilter(hashes: Uint32Array, count: number, bitsPerKey: numb
   const probes = filterProbes(bitsPerKey);
   const payload = new Uint8Array(lines * FILTER_LINE_BYTES + 1);
   payload[lines * FILTER_LINE_BYTES] = probes;
-  for (let i = 0; i < count; i++) {
-    const hash = hashes[i] as number;
-    const line = lineStart(hash, lines);
-    let h = Math.imul(hash ^ (hash >>> 15), GOLDEN);
-    for (let p = 0; p < probes; p++) {
-      const bit = h >>> LINE_BITS_SHIFT;
-      const at = line + (bit >>> 3);
-      payload[at] = (payload[at] as number) | (1 << (bit & 7));
-      h = Math.imul(h, GOLDEN);
-    }
-  }
+  for (let i = 0; i < count; i++) addToFilter(payload, lines, probes, hashes[i] as number);
   return payload;
+}
+
+/** This is a function of its own because V8 does not fully optimize `buildFilter`, which runs once for each table. */
+function addToFilter(payload: Uint8Array, lines: number, probes: number, hash: number): void {
+  const line = lineStart(hash, lines);
+  let h = Math.imul(hash ^ (hash >>> 15), GOLDEN);
+  for (let p = 0; p < probes; p++) {
+    const bit = h >>> LINE_BITS_SHIFT;
+    const at = line + (bit >>> 3);
+    payload[at] = (payload[at] as number) | (1 << (bit & 7));
+    h = Math.imul(h, GOLDEN);
+  }
 }
 
 /** True when the payload has a possible shape. */

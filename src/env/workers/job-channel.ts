@@ -80,7 +80,7 @@ const SERIES_GAP_MS = 2000;
  *
  * Garbage is collected now and then during the jobs, and after each job or series of jobs. A collection between two
  * jobs finds no instance of their classes, so V8 discards the hidden classes and all code that was optimized for them.
- * That would make each job of a series about six times slower.
+ * That would make each job of a series about six times slower. Only flushes keep spare instances (flush-job.ts).
  */
 export function serveJobs(port: JobPort, startJob: StartJob, env: JobEnv, rules = NO_RULES): void {
   let steps = 0;
