@@ -3,10 +3,13 @@
  * the simulated disk fails on demand.
  */
 
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
 import { hasCode } from '../../../src/base/errors.js';
 import { MIB, SEQ_MAX } from '../../../src/base/limits.js';
-import type { Prng } from '../../../src/base/prng.js';
+import { Prng } from '../../../src/base/prng.js';
 import { BlockCache } from '../../../src/engine/cache/block-cache.js';
 import type {
   CompactionJob,
@@ -54,9 +57,9 @@ interface Contents {
   readonly tombstones: RangeTombstone[];
 }
 
-function memtableOf(kind: 'art' | 'skiplist', { entries, tombstones }: Contents): Memtable {
+function memtableOf(kind: 'art' | 'skiplist', { entries, tombstones }: Contents, dataBytes = MIB): Memtable {
   const arena = {
-    data: new SharedArrayBuffer(MIB),
+    data: new SharedArrayBuffer(dataBytes),
     index: new SharedArrayBuffer(indexBytesFor(kind, 1000)),
     filter: new SharedArrayBuffer(filterBytesFor(MIB)),
     journal: new SharedArrayBuffer(journalBytesFor(MIB)),
@@ -404,6 +407,41 @@ describe('compaction job that empties a value-log file', () => {
 });
 
 describe('jobStarter', () => {
+  // Values are copied out of a large arena in another way.
+  it.each(['art', 'skiplist'] as const)('flushes a large arena like a small one, to one file: %s', (kind) => {
+    const start = jobStarter();
+    forSeeds(repetitions(3, 12), (random) => {
+      const history = randomContents(random);
+      const [env, usual] = [createJobEnv(), createJobEnv()];
+      const result = finish(start(flushJob(env, memtableOf(kind, history, 8 * MIB), 7, history.lastSeq), env));
+      expect(result).toEqual(finish(startJob(flushJob(usual, memtableOf(kind, history), 7, history.lastSeq), usual)));
+      const contentOf = ({ fs, fileNames }: JobTestEnv): unknown[] =>
+        fileNames().map((name) => fs.readFile(`/db/${name}`));
+      expect(contentOf(env)).toEqual(contentOf(usual));
+    });
+  });
+
+  it('does not keep the arena of a flushed memtable alive', async () => {
+    setFlagsFromString('--expose-gc');
+    const collect = runInNewContext('gc') as () => void;
+    const start = jobStarter();
+    const env = createJobEnv();
+    const flushOne = (fileNumber: number): WeakRef<object>[] => {
+      const history = randomContents(new Prng(fileNumber));
+      const memtable = memtableOf('art', history, 8 * MIB);
+      finish(start(flushJob(env, memtable, fileNumber, history.lastSeq), env));
+      return [new WeakRef(memtable.arena.data), new WeakRef(memtable.arena.index)];
+    };
+    const buffers = flushOne(7);
+    // A background compiler job may hold an object for a while.
+    while (buffers.some((buffer) => buffer.deref() !== undefined)) {
+      await nextTurn();
+      collect();
+    }
+    // The starter has been alive during the collections.
+    expect(flushOne(8)).toHaveLength(2);
+  });
+
   it('reuses its memory for consecutive jobs, also after one has failed', () => {
     const start = jobStarter();
     forSeeds(repetitions(6, 12), (random) => {
