@@ -17,8 +17,10 @@ describe('BlockIndex.find', () => {
       const random = new Prng(seed);
       const prefix = new Uint8Array(random.below(4)).fill(0x61);
       const set = new Map<string, Uint8Array>();
-      for (let i = 0; i < 60; i++) {
-        const separator = randomBytes(random, prefix, 8);
+      // Small counts reach the cases of an index without heads, and a last separator may lack the prefix.
+      const count = seed % 3 === 0 ? (seed / 3) % 4 : 60;
+      for (let i = 0; i < count; i++) {
+        const separator = randomBytes(random, i === 0 && seed % 2 === 0 ? Uint8Array.of(0xff) : prefix, 8);
         set.set(separator.join(), separator);
       }
       const separators = [...set.values()].sort(compareArrays);
@@ -56,6 +58,24 @@ describe('BlockIndex', () => {
   it('takes no more than 15 bytes a block where prefix and head make up the separators', () => {
     const index = BlockIndex.decode(payload, dataEnd, separators.length, 'x', 0);
     expect(index.bytes).toBeLessThan(15 * separators.length);
+  });
+
+  it('stays as small if the table ends with a row of another family', () => {
+    const last = new TextEncoder().encode('~encodings');
+    const extended = new IndexBuilder();
+    for (const s of [...separators, last]) extended.add(2060, false, s, 0, s.length);
+    const index = BlockIndex.decode(extended.finish(), dataEnd + 2060, separators.length + 1, 'x', 0);
+    expect(index.bytes).toBeLessThan(15 * separators.length);
+    expect([...separators, last].map((s) => index.find(s, 0, s.length))).toEqual([...Array(1001).keys()]);
+  });
+
+  it('searches among hundreds of equal heads', () => {
+    const all = ['a', 'b', 'c'].flatMap((letter) => separators.map((s) => Uint8Array.of(letter.charCodeAt(0), ...s)));
+    const tied = new IndexBuilder();
+    for (const s of all) tied.add(2060, false, s, 0, s.length);
+    const index = BlockIndex.decode(tied.finish(), 3 * dataEnd, all.length, 'x', 0);
+    expect(all.map((s) => index.find(s, 0, s.length))).toEqual([...all.keys()]);
+    expect(all.map((s) => index.find(Uint8Array.of(...s, 0), 0, s.length + 1) - 1)).toEqual([...all.keys()]);
   });
 
   it('uses memory that held something else', () => {
