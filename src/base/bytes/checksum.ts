@@ -29,7 +29,9 @@ export function checksumName(type: number): 'crc32' | 'xxh64' {
   return type === CHECKSUM_XXH64 ? 'xxh64' : 'crc32';
 }
 
-/** Checksum of a byte range, unsigned 32 bits. Requires a known type. `seed` is unsigned, too. See `xxh64` for `view`. */
+/**
+ * Checksum of a byte range, unsigned 32 bits. Requires a known type. `seed` is unsigned, too. See `xxh64` for `view`.
+ */
 export function checksum(
   type: number,
   bytes: Uint8Array,

@@ -10,8 +10,8 @@ import { detach, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { JobEnv } from '../../base/env.js';
 import { entryKeyLength, entryKeyStart, entrySeq, entryValueLength, entryValueStart, entryVersion } from '../entry.js';
 import { MemoryFile } from '../files/memory-file.js';
-import type { EntryCursor } from '../iterators/entry-cursor.js';
-import { ArenaPool } from '../memtable/arena-pool.js';
+import type { ForwardCursor } from '../iterators/entry-cursor.js';
+import { newArena } from '../memtable/arena-pool.js';
 import { indexBytesFor, Memtable } from '../memtable/memtable.js';
 import { RangeTombstones } from '../range-tombstones.js';
 import { DropRules, KeptFragments } from './drop-rules.js';
@@ -24,7 +24,7 @@ const SPARE_IDENTITY = '0'.repeat(16);
 
 /** The objects that work on each entry of a flush, except for the table builder. */
 interface FlushPipeline {
-  readonly cursor: EntryCursor;
+  readonly cursor: ForwardCursor;
   readonly rewriter: Rewriter;
   readonly outputs: TableOutputs;
 }
@@ -50,7 +50,7 @@ export function* runFlush(spec: FlushJob, env: JobEnv, access: TableAccess): Gen
 
 /** Returns a copy of the job that refers to a tiny, empty arena instead of its memtable, and has no encryption key. */
 export function withEmptyArena({ encryption: _key, ...spec }: FlushJob & { readonly encryption?: unknown }): FlushJob {
-  const arena = new ArenaPool(0, indexBytesFor(spec.memtable.kind, 0), 0).acquire();
+  const arena = newArena(0, indexBytesFor(spec.memtable.kind, 0));
   return { ...spec, memtable: { ...spec.memtable, ...arena, rangeTombstones: [] } };
 }
 

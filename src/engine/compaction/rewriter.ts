@@ -12,7 +12,7 @@ import { copyBytes, EMPTY_BYTES, sharedPrefixLength } from '../../base/bytes/byt
 import { ClosedError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
 import { KIND_DELETE, KIND_VALUE_POINTER, NO_EXPIRY } from '../entry.js';
-import type { EntryCursor } from '../iterators/entry-cursor.js';
+import type { ForwardCursor } from '../iterators/entry-cursor.js';
 import { NEVER } from '../sst/garbage-forecast.js';
 import type { ValueLogReference } from '../sst/table-meta.js';
 import { pointerFileNumber, pointerLength } from '../value-pointer.js';
@@ -26,7 +26,7 @@ const YIELD_BYTES = 64 * KIB;
 const ENTRY_COST = 16;
 
 export class Rewriter {
-  readonly #input: EntryCursor;
+  readonly #input: ForwardCursor;
   readonly #rules: DropRules;
   readonly #outputs: TableOutputs;
   readonly #relocation: ValueRelocation | undefined;
@@ -50,7 +50,7 @@ export class Rewriter {
   #tombstones = 0;
 
   constructor(
-    input: EntryCursor,
+    input: ForwardCursor,
     rules: DropRules,
     outputs: TableOutputs,
     relocation: ValueRelocation | undefined,

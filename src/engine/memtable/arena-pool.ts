@@ -175,7 +175,8 @@ export function filterBytesFor(dataBytes: number): number {
   return 4 << Math.min(FILTER_WORDS_LOG_MAX, Math.max(FILTER_WORDS_LOG_MIN, log));
 }
 
-function newArena(dataBytes: number, indexBytes: number): Arena {
+/** Allocates an arena that belongs to no pool yet. */
+export function newArena(dataBytes: number, indexBytes: number): Arena {
   return {
     data: systemMemory(dataBytes),
     index: systemMemory(indexBytes),

@@ -6,7 +6,6 @@
  * for many misses at once. JavaScript has no prefetch instruction.
  */
 
-import { unreachable } from '../../base/assert.js';
 import { entryBytes } from '../entry.js';
 import type { ArtPath } from './art-path.js';
 import { type EntrySource, MemtableCursor } from './memtable-cursor.js';
@@ -17,6 +16,7 @@ const CACHE_LINE_BYTES = 64;
 /** The processor's own prefetcher takes over in a longer entry. */
 const TOUCHED_BYTES_MAX = 1024;
 
+/** The other moves would leave the batch stale, so callers see this class only as a ForwardCursor. */
 export class MemtablePass extends MemtableCursor {
   /** The combined bytes of all touches. Storing them keeps the compiler from removing the reads. */
   touched = 0;
@@ -41,22 +41,6 @@ export class MemtablePass extends MemtableCursor {
   override nextKey(): void {
     if (++this.#index < BATCH_KEYS) this.standAt(this.#batch[this.#index] as number);
     else this.#enterBatch(this.#path.next());
-  }
-
-  override seek(): never {
-    return unreachable('memtable pass: it cannot seek');
-  }
-
-  override seekBefore(): never {
-    return unreachable('memtable pass: it cannot seek');
-  }
-
-  override last(): never {
-    return unreachable('memtable pass: it goes forward only');
-  }
-
-  override prev(): never {
-    return unreachable('memtable pass: it goes forward only');
   }
 
   /** Fills the batch from the entry at offset `first` on, whose key is that of the path, and moves to that entry. */
