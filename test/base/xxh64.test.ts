@@ -108,15 +108,6 @@ describe('xxh64', () => {
     expect(xxh64(shared, 3, 100_000, 9)).toBe(xxh64(sample(100_000), 3, 100_000, 9));
   });
 
-  it('is the same through the view of a memtable', () => {
-    const arena = new Uint8Array(new SharedArrayBuffer(8 * 1024 * 1024 + 1), 1);
-    const view = new DataView(arena.buffer, 1);
-    for (const [length, seed, hash] of KNOWN) {
-      arena.set(sample(length));
-      expect(xxh64(arena, 3, length, seed, view), `${length} bytes`).toBe(hash);
-    }
-  });
-
   it('detects every flipped bit of a block', () => {
     const bytes = sample(300);
     const seen = new Set([xxh64(bytes, 0, 303, 1)]);

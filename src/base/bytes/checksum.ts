@@ -29,18 +29,9 @@ export function checksumName(type: number): 'crc32' | 'xxh64' {
   return type === CHECKSUM_XXH64 ? 'xxh64' : 'crc32';
 }
 
-/**
- * Checksum of a byte range, unsigned 32 bits. Requires a known type. `seed` is unsigned, too. See `xxh64` for `view`.
- */
-export function checksum(
-  type: number,
-  bytes: Uint8Array,
-  start: number,
-  length: number,
-  seed: number,
-  view?: DataView,
-): number {
-  return type === CHECKSUM_XXH64 ? xxh64(bytes, start, length, seed, view) : crc32(bytes, start, length, seed);
+/** Checksum of a byte range, unsigned 32 bits. Requires a known type. `seed` is unsigned, too. */
+export function checksum(type: number, bytes: Uint8Array, start: number, length: number, seed: number): number {
+  return type === CHECKSUM_XXH64 ? xxh64(bytes, start, length, seed) : crc32(bytes, start, length, seed);
 }
 
 /** `checksum` of `head` followed by `tail`. */

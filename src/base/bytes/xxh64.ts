@@ -3,7 +3,7 @@
  * (`node --jitless`) a BigInt version, a thousand times slower, keeps files readable.
  */
 
-import { copyBytes, copyThroughViews, prefersViews } from './bytes.js';
+import { copyBytes } from './bytes.js';
 import { type Wasm, WASM } from './wasm.js';
 
 /** XXH64 takes its input in stripes of this size. */
@@ -24,15 +24,11 @@ export function hasFastXxh64(): boolean {
 
 /**
  * The low 32 bits of XXH64 of a byte range, unsigned. `seed` is an unsigned 32-bit number. `WASM.bytes` is hashed in
- * place. `view`, a view of all of `bytes`, makes a short range of a memtable faster.
+ * place.
  */
-export function xxh64(bytes: Uint8Array, start: number, length: number, seed: number, view?: DataView): number {
+export function xxh64(bytes: Uint8Array, start: number, length: number, seed: number): number {
   if (WASM === undefined) return slowXxh64(bytes, start, length, seed);
   if (bytes === WASM.bytes) return WASM.digest(start, length, seed) >>> 0;
-  if (view !== undefined && prefersViews(bytes, length)) {
-    copyThroughViews(view, start, WASM.view, 0, length);
-    return WASM.digest(0, length, seed) >>> 0;
-  }
   if (length <= INPUT_BYTES) {
     const at = alignedLike(bytes, start);
     copyBytes(bytes, start, WASM.bytes, at, length);

@@ -218,7 +218,7 @@ export class RecordLogWriter {
     const typeAndTag = (type | this.#tagBits) >>> 0;
     const synced = this.#syncedBytes;
     const payloadStart = start + RECORD_HEADER_BYTES;
-    const payloadSum = checksum(this.#checksumType, buffer, payloadStart, payloadLength, chain, view);
+    const payloadSum = checksum(this.#checksumType, buffer, payloadStart, payloadLength, chain);
     const headerCrc = recordHeaderCrc(payloadLength, typeAndTag, synced, payloadSum, chain);
     view.setUint32(start, headerCrc, true);
     view.setUint32(start + 4, payloadLength, true);
