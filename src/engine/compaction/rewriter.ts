@@ -12,7 +12,7 @@ import { copyBytes, EMPTY_BYTES, sharedPrefixLength } from '../../base/bytes/byt
 import { ClosedError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
 import { KIND_DELETE, KIND_VALUE_POINTER, NO_EXPIRY } from '../entry.js';
-import type { EntryCursor } from '../iterators/entry-cursor.js';
+import type { ForwardCursor } from '../iterators/entry-cursor.js';
 import { NEVER } from '../sst/garbage-forecast.js';
 import type { ValueLogReference } from '../sst/table-meta.js';
 import { pointerFileNumber, pointerLength } from '../value-pointer.js';
@@ -26,7 +26,7 @@ const YIELD_BYTES = 64 * KIB;
 const ENTRY_COST = 16;
 
 export class Rewriter {
-  readonly #input: EntryCursor;
+  readonly #input: ForwardCursor;
   readonly #rules: DropRules;
   readonly #outputs: TableOutputs;
   readonly #relocation: ValueRelocation | undefined;
@@ -50,7 +50,7 @@ export class Rewriter {
   #tombstones = 0;
 
   constructor(
-    input: EntryCursor,
+    input: ForwardCursor,
     rules: DropRules,
     outputs: TableOutputs,
     relocation: ValueRelocation | undefined,
@@ -65,22 +65,38 @@ export class Rewriter {
 
   /** Runs over the whole input. @throws ClosedError when cancelled; errors of input and outputs. */
   *run(): Generator<void, void, void> {
-    const input = this.#input;
-    let yieldAt = YIELD_BYTES;
     this.#checkCancelled();
-    for (input.first(); input.valid; input.next()) {
+    this.#input.first();
+    while (this.#rewritePart()) {
+      yield;
+      this.#checkCancelled();
+      this.#input.next();
+    }
+    this.#dropHeld();
+  }
+
+  /**
+   * Handles about YIELD_BYTES of entries, and stays on the last of them. Returns false at the end of the input. The
+   * loop is not part of the generator, because V8 would optimize it before the code around it has run, and start over
+   * at the end of each job.
+   */
+  #rewritePart(): boolean {
+    const input = this.#input;
+    const yieldAt = this.#work() + YIELD_BYTES;
+    for (; input.valid; input.next()) {
       const { keyBytes, keyStart, keyLength } = input;
       const shared = sharedPrefixLength(this.#key, 0, this.#keyLength, keyBytes, keyStart, keyLength);
       if (shared !== keyLength || shared !== this.#keyLength) this.#startKey(shared);
       this.#entriesIn++;
       this.#bytesIn += input.keyLength + input.valueLength;
       this.#handle();
-      if (this.#bytesIn + this.#bytesMoved + ENTRY_COST * this.#entriesIn < yieldAt) continue;
-      yieldAt = this.#bytesIn + this.#bytesMoved + ENTRY_COST * this.#entriesIn + YIELD_BYTES;
-      yield;
-      this.#checkCancelled();
+      if (this.#work() >= yieldAt) return true;
     }
-    this.#dropHeld();
+    return false;
+  }
+
+  #work(): number {
+    return this.#bytesIn + this.#bytesMoved + ENTRY_COST * this.#entriesIn;
   }
 
   /** Value-log records that no output points to any more, by file; moved ones not counted. */
