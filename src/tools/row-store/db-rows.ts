@@ -34,16 +34,23 @@ export class DbRows implements RowStore {
         const found = db.getMany(keys, { columnFamily: SYSTEM_FAMILY });
         return Promise.resolve(found.filter((value) => value !== undefined));
       },
-      rowsOf: (keys, columnFamily) => Promise.all(keys.map((key) => this.get(key, { columnFamily }))),
+      rowsOf: (keys, columnFamily) => Promise.resolve(this.#rowsOf(keys, { columnFamily })),
       flush: () => db.flush(),
     };
   }
 
   get(key: Uint8Array, options: Pick<ReadOptions, 'columnFamily'> = {}): Promise<StoredRow | undefined> {
+    return Promise.resolve(this.#rowsOf([key], options)[0]);
+  }
+
+  /** The keys share one reader, because creating a reader costs more than looking up an absent key. */
+  #rowsOf(keys: readonly Uint8Array[], options: Pick<ReadOptions, 'columnFamily'>): (StoredRow | undefined)[] {
     const reader = this.#db.entryReader();
-    const value = reader.get(familyOf(options), key, NOW);
-    const row = value === undefined ? undefined : { key, value, expiresAt: reader.expiresAt };
-    return Promise.resolve(row);
+    const family = familyOf(options);
+    return keys.map((key) => {
+      const value = reader.get(family, key, NOW);
+      return value === undefined ? undefined : { key, value, expiresAt: reader.expiresAt };
+    });
   }
 
   *scan(range: RowRange): Generator<readonly StoredRow[], void, void> {

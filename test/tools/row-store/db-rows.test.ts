@@ -1,6 +1,6 @@
 /** DbRows. */
 
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { openDb } from '../../../src/engine/db.js';
 import type { StoredRow } from '../../../src/engine/read/row.js';
 import { DbRows } from '../../../src/tools/row-store/db-rows.js';
@@ -20,6 +20,24 @@ describe('DbRows', () => {
   rowStoreCases(async () => {
     const env = createDbEnv();
     return { store: new DbRows(await openDb(env, '/db')), nowMs: () => env.clock.nowMs() };
+  });
+
+  it('reads the values and expiry times of many keys with one reader', async () => {
+    const env = createDbEnv();
+    const db = await openDb(env, '/db');
+    const expiresAt = env.clock.nowMs() + 60_000;
+    await db.put('a', 'expiring', { expiresAt });
+    await db.put('c', 'permanent');
+    const entryReader = vi.spyOn(db, 'entryReader');
+    const keys = ['a', 'b', 'c'].map((key) => Buffer.from(key));
+    const rows = await new DbRows(db).notes.rowsOf(keys, 'default');
+    expect(rows.map((row) => row && [Buffer.from(row.value).toString(), row.expiresAt])).toEqual([
+      ['expiring', expiresAt],
+      undefined,
+      ['permanent', 0],
+    ]);
+    expect(entryReader).toHaveBeenCalledOnce();
+    await db.close();
   });
 
   it('gives the rows before one that cannot be read', async () => {
