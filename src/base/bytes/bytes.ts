@@ -72,6 +72,7 @@ const FILL_BYTES_MIN = 384;
  * buffer.
  */
 const SHARED_ARRAY_BYTES_MIN = 8 * 1024 * 1024;
+/** The longest range of such an array, in bytes, that is copied through views (`prefersViews`). */
 const SHARED_VIEW_COPY_MAX = 768;
 
 /** The method of Buffer, which accepts any Uint8Array. */

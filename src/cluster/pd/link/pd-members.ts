@@ -18,7 +18,7 @@ export interface MemberMemory {
 /** Opens a connection. It refuses any other node than `storeId`, unless that is 0. */
 export type Connect = (address: string, storeId: number) => PdConnection;
 
-/** This leaves room for members that have moved. */
+/** The most members that a store learns. The limit leaves room for members that have moved. */
 const LEARNED_MAX = 16;
 const TIMEOUT_MS = 1_000;
 const STATUS_REQUEST = {
