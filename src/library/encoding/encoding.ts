@@ -23,7 +23,7 @@ import { MSGPACK_CODER } from './msgpack.js';
 import { OBJECT_CODER } from './object/coder.js';
 import { decodeOrdered, encodeOrdered, type OrderedKey } from './ordered.js';
 import { shapedJson } from './shaped/shaped-json.js';
-import { shortAscii } from './shaped/short-text.js';
+import { decodeText } from './shaped/short-text.js';
 import { decodeUtf8 } from './utf8.js';
 
 /** The name of a built-in encoding. See docs/guides/encodings.md. */
@@ -138,7 +138,7 @@ const CODERS: Readonly<Record<EncodingName, Coder>> = {
     numbers: 'text',
     encode: textOf,
     decode: decodeUtf8,
-    decodePart: (bytes, start, length) => shortAscii(bytes, start, length) ?? decodeUtf8(bytes, start, length),
+    decodePart: decodeText,
     prefixOf: textOf,
   },
   json: {
@@ -160,7 +160,7 @@ const CODERS: Readonly<Record<EncodingName, Coder>> = {
     label: 'ordered',
     encode: encodeOrdered,
     decode: decodeOrdered,
-    decodePart: (bytes, start, length) => decodeOrdered(bytes.subarray(start, start + length)),
+    decodePart: decodeOrdered,
     prefixOf: encodeOrdered,
   },
 };

@@ -1,26 +1,28 @@
-/** A cursor over the bytes of an ordered key that is being decoded. */
+/** A cursor over the bytes of an ordered key that is being decoded. Other bytes may surround the key. */
 export class KeyReader {
   readonly bytes: Uint8Array;
-  at = 0;
+  readonly start: number;
+  readonly end: number;
+  at: number;
 
-  constructor(bytes: Uint8Array) {
+  constructor(bytes: Uint8Array, start: number, end: number) {
     this.bytes = bytes;
+    this.start = this.at = start;
+    this.end = end;
   }
 
   get isAtEnd(): boolean {
-    return this.at === this.bytes.length;
+    return this.at === this.end;
   }
 
   /** @throws Error at the end */
   byte(): number {
-    const byte = this.bytes[this.at];
-    if (byte === undefined) throw new Error('it ends too early');
-    this.at++;
-    return byte;
+    if (this.isAtEnd) throw new Error('it ends too early');
+    return this.bytes[this.at++] as number;
   }
 
   /** Returns the error that reports the last byte read as invalid. */
   corruption(): Error {
-    return new Error(`byte ${this.at - 1} does not belong there`);
+    return new Error(`byte ${this.at - this.start - 1} does not belong there`);
   }
 }

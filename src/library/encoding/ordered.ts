@@ -21,7 +21,7 @@ import { isUtf8Text } from '../../base/text/utf8.js';
 import { KeyReader } from './key-reader.js';
 import { KeyWriter } from './key-writer.js';
 import { readNumber, writeBigint, writeNumber } from './ordered-number.js';
-import { decodeUtf8 } from './utf8.js';
+import { decodeText } from './shaped/short-text.js';
 
 /** A key of the encoding `ordered`. Numbers and dates sort by value, and arrays element by element. */
 export type OrderedKey = null | boolean | number | bigint | Date | string | Uint8Array | readonly OrderedKey[];
@@ -166,13 +166,13 @@ function writeBytes(writer: KeyWriter, bytes: Uint8Array, head: number, start = 
 }
 
 /**
- * The result does not refer to `bytes`. @throws Error with the reason if `encodeOrdered` cannot have produced these
- * bytes
+ * Decodes bytes[start, start + length). The result does not refer to them.
+ * @throws Error with the reason if `encodeOrdered` cannot have produced these bytes
  */
-export function decodeOrdered(bytes: Uint8Array): OrderedKey {
-  const reader = new KeyReader(bytes);
+export function decodeOrdered(bytes: Uint8Array, start = 0, length = bytes.length): OrderedKey {
+  const reader = new KeyReader(bytes, start, start + length);
   const value = read(reader, 0);
-  if (!reader.isAtEnd) throw new Error(`something follows byte ${reader.at - 1}, where it ends`);
+  if (!reader.isAtEnd) throw new Error(`something follows byte ${reader.at - start - 1}, where it ends`);
   return value;
 }
 
@@ -190,9 +190,9 @@ function read(reader: KeyReader, depth: number): OrderedKey {
     case DATE:
       return readDate(reader);
     case TEXT:
-      return decodeUtf8(readBytes(reader, depth));
+      return readEscaped(reader, depth, decodeText);
     case BYTES:
-      return new Uint8Array(readBytes(reader, depth));
+      return readEscaped(reader, depth, copyOfPart);
     case TUPLE:
       return readTuple(reader, depth + 1);
     default:
@@ -221,18 +221,25 @@ function readTuple(reader: KeyReader, depth: number): OrderedKey[] {
  */
 function isOver(reader: KeyReader, depth: number): boolean {
   if (depth === 0) return reader.isAtEnd;
-  if (reader.bytes[reader.at] !== END) return false;
+  if (reader.isAtEnd || reader.bytes[reader.at] !== END) return false;
   reader.at++;
   return true;
 }
 
-/** A view of the key, unless something in it is escaped. */
-function readBytes(reader: KeyReader, depth: number): Uint8Array {
+const copyOfPart = (bytes: Uint8Array, start: number, length: number): Uint8Array =>
+  new Uint8Array(bytes.subarray(start, start + length));
+
+/** Reads a string or bytes. `decode` receives them without their escapes. */
+function readEscaped<T>(
+  reader: KeyReader,
+  depth: number,
+  decode: (bytes: Uint8Array, start: number, length: number) => T,
+): T {
   const { bytes, at } = reader;
   let end = at;
-  while (end < bytes.length && (bytes[end] as number) > ESCAPE) end++;
+  while (end < reader.end && (bytes[end] as number) > ESCAPE) end++;
   reader.at = end;
-  if (isOver(reader, depth)) return bytes.subarray(at, end);
+  if (isOver(reader, depth)) return decode(bytes, at, end - at);
   const found = [...bytes.subarray(at, end)];
   while (!isOver(reader, depth)) {
     const byte = reader.byte();
@@ -240,5 +247,5 @@ function readBytes(reader: KeyReader, depth: number): Uint8Array {
     if (byte < ESCAPE || (found[found.length - 1] as number) < 0) throw reader.corruption();
     if (byte === ESCAPE && (found[found.length - 1] as number) > ESCAPE) throw reader.corruption();
   }
-  return Uint8Array.from(found);
+  return decode(Uint8Array.from(found), 0, found.length);
 }

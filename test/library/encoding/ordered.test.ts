@@ -179,6 +179,27 @@ describe('ordered keys', () => {
     expect(() => encodeOrdered(circle)).toThrow('more than 100 deep');
   });
 
+  it('decode a part of a buffer like the same bytes alone, whatever surrounds it', () => {
+    const outcomeOf = (decode: () => OrderedKey): unknown => {
+      try {
+        return decode();
+      } catch (error) {
+        return String(error);
+      }
+    };
+    const keys: OrderedKey[] = ['row:1', 'ä\0', 7.5, Uint8Array.of(9, 1), ['a', [new Date(5), 'b'], Uint8Array.of(4)]];
+    for (const whole of keys.map(encodeOrdered)) {
+      for (let length = 0; length <= whole.length; length++) {
+        const alone = outcomeOf(() => decodeOrdered(whole.subarray(0, length)));
+        // These neighbours are the end of a value, an escape and a letter.
+        for (const neighbour of [2, 3, 97]) {
+          const buffer = Uint8Array.of(neighbour, ...whole.subarray(0, length), neighbour, neighbour);
+          expect(outcomeOf(() => decodeOrdered(buffer, 1, length))).toEqual(alone);
+        }
+      }
+    }
+  });
+
   it('decode arbitrary bytes to an error, or to the only value with that encoding', () => {
     const random = new Prng(8);
     let errors = 0;

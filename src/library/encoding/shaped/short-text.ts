@@ -1,5 +1,6 @@
 /** Decodes short ASCII strings, such as most keys, faster than a call into Node. */
 
+import { decodeUtf8 } from '../utf8.js';
 import { BYTES, shortText } from './row.js';
 import { FIRST_PAUSE_ROWS } from './shapes.js';
 
@@ -9,8 +10,12 @@ const LENGTH_MAX = 24;
 /** The calls of this thread that are still to be declined. They are infinite if the process forbids code generation. */
 const PAUSE = { calls: FIRST_PAUSE_ROWS };
 
+/** Decodes source[start, start + length). @throws Error if the bytes are not valid UTF-8 */
+export const decodeText = (source: Uint8Array, start: number, length: number): string =>
+  shortAscii(source, start, length) ?? decodeUtf8(source, start, length);
+
 /** Decodes source[start, start + length). Returns undefined if the caller has to do it. */
-export function shortAscii(source: Uint8Array, start: number, length: number): string | undefined {
+function shortAscii(source: Uint8Array, start: number, length: number): string | undefined {
   if (length > LENGTH_MAX) return undefined;
   if (PAUSE.calls > 0) {
     PAUSE.calls--;
