@@ -21,7 +21,7 @@ describe('a member', () => {
       expect(expiresAt).toBeGreaterThanOrEqual(startMs + 3_600_000);
       expect(expiresAt).toBeLessThanOrEqual(Date.now() + 3_600_000);
     }
-    await member.run(`Date.now = () => 1000, db.put('a', 2, { expiresAt: 2000 })`);
+    await member.run(`Date.now = () => 1e12, db.put('a', 2, { expiresAt: 1e12 + 1000 })`);
     expect(await member.run(`db.has('a')`)).toBe(false);
   });
 
