@@ -161,6 +161,10 @@ export class RecordingView implements WholeView {
     this.#view.markUnused?.(span);
   }
 
+  onExpiredFields(): void {
+    this.#view.onExpiredFields?.();
+  }
+
   onAssembled(bytes: number): void {
     this.#view.onAssembled?.(bytes);
   }

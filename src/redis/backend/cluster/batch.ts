@@ -200,13 +200,18 @@ export class Batch {
    *
    * In a cluster with several regions (`isSplit`), a closure may touch a row outside its job's region. `advance` then
    * marks the job as cross-region, and the decision starts over at a snapshot from PD.
+   *
+   * The same happens if a closure meets expired hash fields. A region's own snapshot has the time of its leader's
+   * clock, but later writes judge expiry by PD's timestamps, which may be behind that clock. Such a write could keep a
+   * field that this batch has reported as gone. While PD is unavailable, the batch keeps the region's snapshot, because
+   * commands within one region must continue.
    */
   async #decide(): Promise<Decision> {
-    const { reader, calls, clock, thread, snapshots, largeRows } = this.#host;
+    const { reader, clock, thread, snapshots, largeRows } = this.#host;
     this.#evaluation.begin(clock.monotonicMs());
     const reads = reader.begin();
     reads.contention = this.#contention;
-    const isCrossRegion = calls.isSplit && (this.#isCrossRegion || !areInOneRegion(this.#jobs));
+    const isCrossRegion = this.#needsPd();
     const at = isCrossRegion ? await snapshots.next() : undefined;
     this.#contention.spareTs = at?.version ?? 0;
     let decision = new Decision(this.#host, this.#jobs, reads);
@@ -231,12 +236,17 @@ export class Batch {
       this.#evaluation.computedMs += endMs - startMs;
       thread?.onRound(startMs, endMs);
       for (const [name, key] of wants.keys) this.#known.set(name, key);
-      if (!isCrossRegion && calls.isSplit && !areInOneRegion(this.#jobs)) return this.#decide();
+      this.#isCrossRegion ||= reads.hasExpiredFields && !snapshots.isUnavailable;
+      if (!isCrossRegion && this.#needsPd()) return this.#decide();
       if (isDone || (round >= ROUNDS_MAX && decision.outcomes.length > 0)) return decision;
       const first = this.#jobs[0] as Job;
       if (first.postponed !== undefined) return this.#decideAfterPause(first);
       await fetch(wants, first.isDivisible ? 1 : Math.max(1, first.keys.length));
     }
+  }
+
+  #needsPd(): boolean {
+    return this.#host.calls.isSplit && (this.#isCrossRegion || !areInOneRegion(this.#jobs));
   }
 
   /** Saves a batch of read groups the round in which its closures would only miss their declared keys. */

@@ -187,6 +187,10 @@ export class ClusterView implements KeyspaceView {
     this.#reads.unused.add(watchName(idOfElementRow(start) as Uint8Array));
   }
 
+  onExpiredFields(): void {
+    this.#reads.hasExpiredFields = true;
+  }
+
   onRelativeTtl(ttlMs: number): void {
     this.changes.ttlMs = Math.min(this.changes.ttlMs, ttlMs);
   }

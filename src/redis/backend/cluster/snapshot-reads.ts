@@ -58,6 +58,8 @@ export class SnapshotReads {
   bytes = 0;
   /** True once a store has answered one of these reads. */
   hasAnswer = false;
+  /** True once a closure has treated hash fields as expired by `nowMs`. */
+  hasExpiredFields = false;
   #at: ReadSnapshot | undefined = undefined;
 
   constructor(nowMs: number) {

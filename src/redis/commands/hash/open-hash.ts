@@ -11,6 +11,7 @@ const LAZY_FIELDS_MAX = 16;
 export function hashToChange(keyspace: Keyspace, key: Uint8Array): MemberTable {
   const hash = MemberTable.open(keyspace, key, 'hash');
   if (hash.expiredCount === 0) return hash;
+  keyspace.view.onExpiredFields?.();
   // These deletes are not part of the command, so an error of the command must not abort its transaction.
   const { writes } = keyspace;
   deleteExpiredFields(keyspace, key, hash, LAZY_FIELDS_MAX);

@@ -49,6 +49,23 @@ it('concurrent commands within one region continue, and one across regions fails
   expect(await incrementAll()).toEqual(KEYS.map(() => 4));
 });
 
+it('a command that meets expired hash fields takes a timestamp from PD, but does not wait for one', async () => {
+  const backend = await cluster.serve();
+  const next = vi.spyOn(SharedSnapshots.prototype, 'next');
+  onTestFinished(() => next.mockRestore());
+  const meetExpiredFields = (): Promise<boolean> =>
+    backend.update([bytes('absent')], (view) => {
+      const value = view.get(bytes('absent'));
+      view.onExpiredFields?.();
+      return value === undefined;
+    });
+  expect(await meetExpiredFields()).toBe(true);
+  expect(next).toHaveBeenCalledTimes(1);
+  await cluster.stopPd();
+  onTestFinished(() => cluster.startPd());
+  expect([await meetExpiredFields(), await meetExpiredFields()]).toEqual([true, true]);
+});
+
 it('a command across regions waits for PD, and holds up only its own client', async () => {
   const backend = await cluster.serve();
   await cluster.stopPd();

@@ -17,3 +17,9 @@ it('Redis commands at the leader take effect once and in order', async () => {
   expect(counts.operations).toBeGreaterThan(250 * settings.seeds);
   expect(branches['commands run at the leader']).toBeGreaterThan(100 * settings.seeds);
 });
+
+it("a hash field that has expired by the leader's clock stays expired while PD's clock is behind", async () => {
+  // This seed runs the drill `expiredField` with such clocks, before any fault.
+  const { failure } = await runSeeds({ scenario: 'redis', seed: 97, seeds: 1, faults: FAULT_KINDS, stormMs: 0 });
+  expect(failure).toBeUndefined();
+});
