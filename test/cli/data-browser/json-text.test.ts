@@ -106,6 +106,19 @@ describe('an edit after a conflict', () => {
     expect(compactJson(mergeEdit(base, edited, current).json)).toBe(expected);
   });
 
+  it.each([
+    ['[255,0,0]', '[0,0,255]', '[255,128,0]'],
+    ['["admin","a","b"]', '["a","b","admin"]', '["a","b"]'],
+    ['[1,2,3]', '[2,3]', '[2,3,1]'],
+    ['[1]', '[1,7]', '[1,7,8]'],
+  ])('does not guess how to merge %s, edited to %s, with %s', (base, edited, current) => {
+    expect(mergeEdit(base, edited, current)).toEqual({ json: edited, overwritten: ['the value'] });
+  });
+
+  it.each(['[1,2,3]', '[2,3,1]'])('keeps a move without a warning if the current array is %s', (current) => {
+    expect(mergeEdit('[1,2,3]', '[2,3,1]', current)).toEqual({ json: '[2,3,1]', overwritten: [] });
+  });
+
   it('names the fields in which it replaces the other change', () => {
     const [base, edited] = ['{"o":{"a":[1]},"b":1,"c":1}', '{"o":{"a":[2]},"b":2,"c":2}'];
     expect(mergeEdit(base, edited, '{"o":{"a":[3]},"b":2,"c":1}').overwritten).toEqual(['o.a']);

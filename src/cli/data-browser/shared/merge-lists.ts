@@ -17,7 +17,8 @@ interface Hunk {
 
 /**
  * Returns `base` with the changes of both sides. Where they overlap and differ, `mine` wins and `hasConflict` is true.
- * If both sides insert at one position, the elements of `theirs` come first.
+ * If both sides insert at one position, the elements of `theirs` come first. If the changes have more than one reading,
+ * the result is `mine` as a whole, with a conflict.
  */
 export function mergeLists(
   base: readonly string[],
@@ -25,9 +26,12 @@ export function mergeLists(
   theirs: readonly string[],
 ): { items: string[]; hasConflict: boolean } {
   const own = hunksOf(base, mine);
+  const all = hunksOf(base, theirs);
+  const onlyTheirs = all.filter((other) => !own.some((hunk) => isSame(hunk, other)));
+  const isEqual = onlyTheirs.length === 0 && all.length === own.length;
+  if (all.length > 0 && !isEqual && isAmbiguous(base, own, onlyTheirs)) return { items: [...mine], hasConflict: true };
   let hasConflict = false;
-  const others = hunksOf(base, theirs).filter((other) => {
-    if (own.some((hunk) => isSame(hunk, other))) return false;
+  const others = onlyTheirs.filter((other) => {
     const overlaps = own.some(({ start, end }) => start < other.end && other.start < end);
     hasConflict ||= overlaps;
     return !overlaps;
@@ -39,6 +43,19 @@ export function mergeLists(
     at = end;
   }
   return { items: [...parts, base.slice(at)].flat(), hasConflict };
+}
+
+/**
+ * True if an element is removed and inserted again, or inserted by both sides. A diff shows a move in the first way, so
+ * a merge could bring back an element that the other side has removed, or repeat one.
+ */
+function isAmbiguous(base: readonly string[], own: readonly Hunk[], others: readonly Hunk[]): boolean {
+  const removed = new Set([...own, ...others].flatMap(({ start, end }) => base.slice(start, end)));
+  const ownItems = new Set(own.flatMap(({ items }) => items));
+  const otherItems = others.flatMap(({ items }) => items);
+  return (
+    [...ownItems, ...otherItems].some((item) => removed.has(item)) || otherItems.some((item) => ownItems.has(item))
+  );
 }
 
 const isSame = (a: Hunk, b: Hunk): boolean =>
