@@ -7,11 +7,9 @@ import { nokv, outputOf } from '../support/spawn.js';
 const { address } = await startSmallCluster();
 
 /** The doctor reads the indexes only of a healthy cluster, and an overloaded machine may show a fault for a while. */
-function indexFindings(): Diagnosis['findings'] {
-  for (;;) {
-    const { data } = JSON.parse(nokv(['doctor', '--cluster', address, '--json']).stdout) as { data: Diagnosis };
-    if (data.is_healthy) return data.findings.filter(({ id }) => id.startsWith('index'));
-  }
+function indexFindings(): Diagnosis['findings'] | undefined {
+  const { data } = JSON.parse(nokv(['doctor', '--cluster', address, '--json']).stdout) as { data: Diagnosis };
+  return data.is_healthy ? data.findings.filter(({ id }) => id.startsWith('index')) : undefined;
 }
 
 it('the doctor of a cluster finds an unfinished rebuild, and its command finishes it', async () => {
@@ -23,7 +21,9 @@ it('the doctor of a cluster finds an unfinished rebuild, and its command finishe
   const onProgress = (): void => controller.abort(new Error('stopped'));
   await expect(users.rebuild({ signal: controller.signal, onProgress })).rejects.toThrow('stopped');
   const command = `index rebuild city --collection users --cluster ${address}`;
-  expect(indexFindings()).toMatchObject([{ id: 'index-unfinished', severity: 'note', commands: [`nokv ${command}`] }]);
+  await expect
+    .poll(indexFindings)
+    .toMatchObject([{ id: 'index-unfinished', severity: 'note', commands: [`nokv ${command}`] }]);
   outputOf(nokv(command.split(' ')));
-  expect(indexFindings()).toEqual([]);
+  await expect.poll(indexFindings).toEqual([]);
 });

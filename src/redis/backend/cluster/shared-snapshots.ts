@@ -33,7 +33,7 @@ export class SharedSnapshots {
    */
   async next(): Promise<ReadSnapshot | undefined> {
     try {
-      return await this.#timedRequest(this.#patienceMs);
+      return await this.#request(this.#patienceMs);
     } catch (error) {
       this.#isUnavailable = true;
       if (!this.#isProbing) void this.#probe();
@@ -41,20 +41,15 @@ export class SharedSnapshots {
     }
   }
 
-  /** Requests a snapshot. The default timeout is that of any client call. */
-  async #request(timeoutMs?: number): Promise<ReadSnapshot | undefined> {
-    const snapshot = await this.#calls.snapshot(timeoutMs, { canRecover: true });
-    this.#isUnavailable = false;
-    return snapshot;
-  }
-
   /**
    * Requests a snapshot, and allows the next request twice as long as this one took. With a fixed limit and a slow PD,
-   * a command would be held and released forever: PD answers `untilAvailable`, but never `next`.
+   * a command would be held and released forever: PD answers `untilAvailable`, but never `next`. The default timeout
+   * is that of any client call.
    */
-  async #timedRequest(timeoutMs?: number): Promise<ReadSnapshot | undefined> {
+  async #request(timeoutMs?: number): Promise<ReadSnapshot | undefined> {
     const startMs = this.#calls.nowMs();
-    const snapshot = await this.#request(timeoutMs);
+    const snapshot = await this.#calls.snapshot(timeoutMs, { canRecover: true });
+    this.#isUnavailable = false;
     this.#patienceMs = Math.max(TIMEOUT_MS, 2 * (this.#calls.nowMs() - startMs));
     return snapshot;
   }
@@ -68,7 +63,7 @@ export class SharedSnapshots {
 
   /** Resolves when PD responds. @throws (rejects) TimeoutError after the timeout of a client call */
   async untilAvailable(): Promise<void> {
-    await this.#timedRequest();
+    await this.#request();
   }
 }
 

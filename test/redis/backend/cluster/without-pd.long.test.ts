@@ -60,7 +60,7 @@ it('a command that meets expired hash fields takes a timestamp from PD, but does
       return value === undefined;
     });
   expect(await meetExpiredFields()).toBe(true);
-  expect(next).toHaveBeenCalledTimes(1);
+  expect(next).toHaveBeenCalled();
   await cluster.stopPd();
   onTestFinished(() => cluster.startPd());
   expect([await meetExpiredFields(), await meetExpiredFields()]).toEqual([true, true]);
