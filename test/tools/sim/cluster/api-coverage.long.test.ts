@@ -61,6 +61,8 @@ const OF_VIEWS = [
   'ClusterTransaction.strayWrites',
   'ClusterTransaction.dependOn',
 ];
+/** Only an import calls this internal member. test/commands/cluster runs imports on a real cluster. */
+const OF_IMPORTS = ['ClusterClient.getEntries'];
 /**
  * The test stops as soon as every method has been called. The first two seeds are cheap, and have nearly all workloads.
  */
@@ -94,7 +96,7 @@ it('has a workload for every public call of the client', async () => {
       .map((key) => spyOn(prototype, key, `${name}.${String(key)}`, unused)),
   );
   try {
-    const exempt = [...INTERNAL, ...OF_INDEXES, ...OF_LISTS, ...OF_VIEWS];
+    const exempt = [...INTERNAL, ...OF_INDEXES, ...OF_LISTS, ...OF_VIEWS, ...OF_IMPORTS];
     expect(exempt.filter((name) => !unused.delete(name))).toEqual([]);
     const atomic = await runSeed(ATOMIC, 1, { faults: [], stormMs: 3000 });
     expect(atomic.violation).toBeUndefined();
