@@ -123,13 +123,16 @@ class Storm {
     if (faults.includes('power') && random.chance(1, 2)) await this.#cutPowerAfterClose();
   }
 
-  /** The power fails before the sync of another member can cover what the `close` should have synced. */
+  /** The disk is slow, so the power fails before the sync of another member covers what `close` should have synced. */
   async #cutPowerAfterClose(): Promise<void> {
     const { lives, machine } = this.#group;
     const life = [...lives].find(({ program, user }) => user?.isLeaving === false && program !== machine.host);
     if (life === undefined) return;
+    const { syncUsMax } = machine;
+    machine.syncUsMax = 300_000;
     this.#group.leave(life, () => this.#cutPower());
     await this.#run.until('a member does not close', CALM_MS, () => !lives.has(life));
+    machine.syncUsMax = syncUsMax;
   }
 
   #onStep(host: Program, what: string): void {

@@ -21,6 +21,9 @@ const MOVING_SCRIPT = `for i = 0, ${LARGE_WRITE_KNOBS.largeWriteRows} do redis.c
 /** The number of slow scripts, which equals the number of a gateway's workers. */
 const SLOW_SCRIPTS = ['a-slow/', 'b-slow/', 'c-slow/'];
 
+/** These clients start out of step, so that some lock is always among the scanned keys. */
+const BATCH_WRITERS = 6;
+
 const withLargeWrites = ({ env }: Side, random: Prng): Env => {
   return { ...env, simulation: new SeedHooks(LARGE_WRITE_KNOBS, random) };
 };
@@ -33,23 +36,31 @@ async function within({ env }: Side, roundTrips: number, what: string, work: Pro
 }
 
 /**
- * The updates are a plain write, and a batch across regions, which leaves locks among the scanned keys. The plain write
+ * The updates are a plain write, and batches across regions, which leave locks among the scanned keys. The plain write
  * takes one round trip, and its limit allows for slow syncs. A turn of the script would take about ten.
  */
 const scanBesideUpdates: Drill = async (side) => {
-  const [{ db, redis }, { db: other }] = [await side.connect(), await side.connect()];
-  const batch = ['a-pair', 'z-pair'].map((key) => ({ type: 'put', key, value: VALUE }) as const);
-  await redis('MSET', 'a-hot', VALUE, 'a-pair', VALUE, 'z-pair', VALUE);
+  const { db, redis } = await side.connect();
+  const pairs = Array.from({ length: BATCH_WRITERS }, (_, i) => [`a-pair/${i}`, `z-pair/${i}`]);
+  await redis('MSET', ...['a-hot', ...pairs.flat()].flatMap((key) => [key, VALUE]));
   await db.put('a-hot', VALUE);
   const state = { isOver: false };
   const repeat = async (write: () => Promise<unknown>): Promise<void> => {
     while (!state.isOver) await write();
   };
-  const script = redis('EVAL', SCAN_AND_WRITE, '0', 'z-count');
+  const batches = pairs.map(async (pair, i) => {
+    const { db: other } = await side.connect();
+    const batch = pair.map((key) => ({ type: 'put', key, value: VALUE }) as const);
+    await side.env.clock.sleep((i * DRILL_ROUND_TRIP_MS) / 2);
+    await repeat(() => other.batch(batch));
+  });
+  const script = side.env.clock
+    .sleep(10 * DRILL_ROUND_TRIP_MS)
+    .then(() => redis('EVAL', SCAN_AND_WRITE, '0', 'z-count'));
   await Promise.all([
     within(side, 200, 'a script with SCAN beside updates', script).finally(() => (state.isOver = true)),
     repeat(() => within(side, 5, 'an update beside a script with SCAN', db.put('a-hot', VALUE))),
-    repeat(() => other.batch(batch)),
+    ...batches,
   ]);
 };
 
