@@ -26,6 +26,10 @@ export const VERSIONS = {
       encryptionRule: 4,
       /** A new defined collection defaults to the encoding `object`, which release 0.10.0 cannot read. */
       objectRows: 5,
+      /** A node answers the `clients` call. A command checks the newest version that each node supports. */
+      clientList: 5,
+      /** A node answers the view `node-keys`. A command checks the newest version that each node supports. */
+      keysView: 5,
       /** A store may confirm PD's leader itself, by asking another member of PD, the witness, for its term. */
       timestampWitness: 5,
       /** A get may carry the term of the follower in its sender's process, which saves the leader a ReadIndex. */

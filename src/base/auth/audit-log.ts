@@ -56,6 +56,11 @@ export class AuditLog {
     this.#log.write('info', 'audit: users changed', { revision, change });
   }
 
+  /** Records whose connection was closed. The request with the same `connection` names the administrator. */
+  connectionClosed({ user, address }: Actor, connection: string, program: string): void {
+    this.#log.write('info', 'audit: connection closed', { connection, user, address, program });
+  }
+
   secretsChanged(validSecrets: number): void {
     this.#log.write('info', 'audit: secrets changed', { valid_secrets: validSecrets });
   }

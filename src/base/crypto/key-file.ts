@@ -5,7 +5,8 @@
  *   {"format":F,"version":V,"keyId":HEX,"dataKeyId":HEX,"sealed":HEX,"sum":HEX}
  *
  * `sealed` is a random nonce, the encrypted data key and the tag of AES-256-GCM, which also authenticates the four
- * fields before it. `sum` is a checksum that tells a damaged file from a wrong key. See
+ * fields before it. `sum` is a checksum that tells a damaged file from a wrong key. The file of a workdir may also have
+ * the field `history`, with the ids of all keys that have sealed the data key. See
  * docs/internals/formats/encryption.md.
  */
 
@@ -50,6 +51,15 @@ export interface KeyFile {
   readonly keyId: string;
   readonly dataKeyId: string;
   readonly sealed: string;
+  readonly history: KeyHistory;
+}
+
+/** The user's keys that have sealed a data key. Each of them opens the data, given a key file of its time. */
+export interface KeyHistory {
+  /** Oldest first. */
+  readonly keyIds: readonly string[];
+  /** False if further keys may have sealed the data key, because 0.10.0 or an earlier release has written the file. */
+  readonly isComplete: boolean;
 }
 
 /** What the two copies of a place amount to. */
@@ -85,11 +95,37 @@ const authenticated = (format: unknown, version: unknown, keyId: unknown, dataKe
   [format, version, keyId, dataKeyId].map(String).join(' ');
 const sumOf = (head: string, sealed: unknown): string => checksumLine(`${head} ${String(sealed)}`).trim();
 
+/** The first word of a history. */
+const [COMPLETE, PARTIAL] = ['all', 'some'];
+
+/** The history has a checksum of its own, because earlier releases compute `sum` without it. */
+function encodeHistory({ keyIds, isComplete }: KeyHistory, sum: string): string {
+  const words = [isComplete ? COMPLETE : PARTIAL, ...keyIds].join(' ');
+  return `${words} ${sumOf(words, sum)}`;
+}
+
+/** A missing or damaged history proves nothing about earlier keys, and does not keep the file from being used. */
+function decodeHistory(field: unknown, keyId: string, sum: string): KeyHistory {
+  const [first, ...rest] = typeof field === 'string' ? field.split(' ') : [];
+  const history = { keyIds: rest.slice(0, -1), isComplete: first === COMPLETE };
+  return field === encodeHistory(history, sum) ? history : { keyIds: [keyId], isComplete: false };
+}
+
+/** Combines the histories of several copies of one data key. */
+export function mergeHistories(histories: readonly KeyHistory[]): KeyHistory {
+  return {
+    keyIds: [...new Set(histories.flatMap(({ keyIds }) => keyIds))],
+    isComplete: histories.length > 0 && histories.every(({ isComplete }) => isComplete),
+  };
+}
+
+/** `earlier` is the history of the data key before this sealing. Without it, the file has no history. */
 export function encodeKeyFile(
   env: Pick<Env, 'simulatedSecrets'>,
   { format, version }: KeyFileKind,
   dataKey: SecretKey,
   key: SecretKey,
+  earlier?: KeyHistory,
 ): Uint8Array {
   const [keyId, dataKeyId] = [key.id, dataKey.id];
   const head = authenticated(format, version, keyId, dataKeyId);
@@ -97,7 +133,8 @@ export function encodeKeyFile(
   const parts = seal(key.derive('key file'), nonce, dataKey.export(), Buffer.from(head));
   const sealed = Buffer.concat([nonce, ...parts]).toString('hex');
   const sum = sumOf(head, sealed);
-  return Buffer.from(jsonLine({ format, version, keyId, dataKeyId, sealed, sum }));
+  const history = earlier && encodeHistory(mergeHistories([earlier, { keyIds: [keyId], isComplete: true }]), sum);
+  return Buffer.from(jsonLine({ format, version, keyId, dataKeyId, sealed, sum, history }));
 }
 
 /**
@@ -110,7 +147,7 @@ export function parseKeyFiles(place: string, kind: KeyFileKind, copies: readonly
   let later: FormatError | undefined;
   for (const { name, bytes } of copies) {
     if (bytes === undefined) continue;
-    const { format, version, keyId, dataKeyId, sealed, sum } = parseObject(bytes);
+    const { format, version, keyId, dataKeyId, sealed, sum, history } = parseObject(bytes);
     if (format !== kind.format || typeof version !== 'number') continue;
     const isIntact = sum === sumOf(authenticated(format, version, keyId, dataKeyId), sealed);
     if (version > kind.version) {
@@ -120,7 +157,7 @@ export function parseKeyFiles(place: string, kind: KeyFileKind, copies: readonly
     }
     if (!isIntact || version !== kind.version) continue;
     if (typeof keyId === 'string' && typeof dataKeyId === 'string' && typeof sealed === 'string') {
-      intact.push({ name, bytes, keyId, dataKeyId, sealed });
+      intact.push({ name, bytes, keyId, dataKeyId, sealed, history: decodeHistory(history, keyId, String(sum)) });
     }
   }
   if (intact.length === 0 && later !== undefined) throw later;

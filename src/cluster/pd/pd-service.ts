@@ -14,6 +14,7 @@ import { found, refused, refusedFor, type Reply } from '../raftstore/responses.j
 import type { Store } from '../raftstore/store.js';
 import type { NearKeys } from '../rpc/messages/admin.js';
 import type { Request, Result, RpcResponse } from '../rpc/messages/calls.js';
+import type { ClientsCall } from '../rpc/messages/clients.js';
 import type { Remote } from '../rpc/messages/cluster-record.js';
 import type { TimestampCall } from '../rpc/messages/pd.js';
 import type { PeerMessage } from '../rpc/messages/peer.js';
@@ -36,13 +37,18 @@ const NO_DATA = refused('NOKV_NOT_LEADER', 'Cannot answer: the control plane has
 /** Each store sends a request at least once a second or two. */
 const SILENCE_MS_MAX = 2_500;
 
+export interface PdServiceOptions extends PdOptions {
+  /** The client connections of this member. */
+  readonly clients: { answer(call: ClientsCall): Reply };
+}
+
 export class PdService implements StoreService {
   readonly records: PdIdentity;
   readonly #cluster: ClusterState;
   readonly #env: Env;
   readonly #store: Store;
   readonly #region: OwnRegion;
-  readonly #options: PdOptions;
+  readonly #options: PdServiceOptions;
   readonly #contact: StoreContact;
   #leadership: { readonly term: number; readonly begun: Promise<Leadership> } | undefined = undefined;
   /** The most recent leadership that this member has loaded. Its term may be over. */
@@ -53,7 +59,7 @@ export class PdService implements StoreService {
   /** The number of timestamps that this member has allocated. */
   #timestamps = 0;
 
-  constructor(env: Env, opened: OpenedStore, options: PdOptions = {}) {
+  constructor(env: Env, opened: OpenedStore, options: PdServiceOptions) {
     this.#env = env;
     this.#options = options;
     this.#store = opened.store;
@@ -99,6 +105,8 @@ export class PdService implements StoreService {
         });
       case 'record':
         return answerRecordCall(this.#cluster, this.#env.clock, call);
+      case 'clients':
+        return this.#respond(this.#options.clients.answer(call));
       case 'stores':
         return this.#serve(async () => {
           return { kind: 'stores', ...(await (await this.#loadedLeadership()).stores(call)) };

@@ -140,9 +140,10 @@ function newHandlers(host: RequestRouterHost, router: RequestRouter): Handlers {
     ingest: throughRaft,
     piece: throughRaft,
     assemble: throughRaft,
-    // The node's service handles `record`, and PD's handles `report` and `term`. If one arrives here, the peer's read
-    // queue rejects it.
+    // The node's service handles `record` and `clients`, and PD's handles `report` and `term`. If one arrives here, the
+    // peer's read queue rejects it.
     record: throughRaft,
+    clients: throughRaft,
     report: throughRaft,
     term: throughRaft,
   };

@@ -1,5 +1,6 @@
 /** The views that a store or PD member answers itself. It passes the names of all other views on to the PD leader. */
 
+import type { KeyHistory } from '../../base/crypto/key-file.js';
 import type { DurationMetrics } from '../../base/time/duration-histogram.js';
 
 /** The name of the view that returns a NodeSummary. Its size does not depend on the number of regions. */
@@ -9,6 +10,22 @@ export const NODE_STATS_VIEW = 'node-stats';
 
 /** Returns a view as JSON, or undefined if it is not one of the node's own. */
 export type LocalViews = (name: string) => string | undefined;
+
+/** The name of the view that returns a list of FolderKeys. It has the ids of keys, which are not secret. */
+export const NODE_KEYS_VIEW = 'node-keys';
+
+/** The keys of a node's workdir, or of a folder that `stores rejoin` has set aside in it. */
+export interface FolderKeys {
+  readonly path: string;
+  readonly isSetAside: boolean;
+  /** `unreadable` means that the node has found no intact key file, although the files may be encrypted. */
+  readonly state: 'encrypted' | 'plain' | 'unreadable';
+  /** Empty if it is not known. */
+  readonly dataKeyId: string;
+  /** The keys that open the present key files. */
+  readonly keyIds: readonly string[];
+  readonly history: KeyHistory;
+}
 
 export interface NodeSummary {
   /** The release of nokv, such as "0.5.0". */

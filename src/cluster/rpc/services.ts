@@ -4,9 +4,10 @@
  */
 
 import type { Authenticator, Session } from '../../base/auth/authenticator.js';
-import type { Request, RpcResponse } from './messages/calls.js';
+import type { Call, Request, RpcResponse } from './messages/calls.js';
 import type { RecordHolder, Remote } from './messages/cluster-record.js';
 import type { PeerMessage } from './messages/peer.js';
+import type { Channel } from './net/channel.js';
 
 /** The interface that a node's RPC server calls. A store and a PD member implement it. */
 export interface StoreService {
@@ -38,6 +39,32 @@ export interface AccessControl {
    * rejects. It is a separate step, so that the usual request needs no further promise.
    */
   amend?(session: Session, request: Request, response: RpcResponse): Promise<RpcResponse> | undefined;
+}
+
+/** The server reports each client connection here once it is open, for `nokv clients`. */
+export interface ClientTracker {
+  track(client: ServedClient): TrackedClient;
+}
+
+/** An open client connection, as the server shows it to its ClientTracker. */
+export interface ServedClient {
+  readonly channel: Channel;
+  /** Empty on a server without a secret. */
+  readonly user: string;
+  /** The name of the process, from the client's hello. */
+  readonly program: string;
+  /** Returns the number of requests of this kind that wait for their response. */
+  countWaiting(kind: Call['kind']): number;
+}
+
+/** Receives the events of one client connection. */
+export interface TrackedClient {
+  /** The server counts the requests here. */
+  requests: number;
+  /** Called when the service has answered a request. */
+  onResponse(request: Request, response: RpcResponse): void;
+  onSecond(nowMs: number): void;
+  onClosed(): void;
 }
 
 /** Sends peer messages to other stores. It never throws and never blocks: a message that cannot be sent is dropped. */

@@ -8,7 +8,9 @@ import {
   encodeKeyFile,
   type KeyFile,
   type KeyFileCopy,
+  type KeyHistory,
   lostKeyFile,
+  mergeHistories,
   type OpenedKeyFiles,
   openKeyFiles,
   parseKeyFiles,
@@ -47,7 +49,7 @@ export function readEncryption(env: Env, workdir: string): WorkdirEncryption | u
  */
 export async function createKeyFiles(env: Env, workdir: string): Promise<WorkdirEncryption> {
   const [dataKey, key] = [newKey(env), keysOf(env, 'encryptionKey')[0] as SecretKey];
-  const bytes = encodeKeyFile(env, WORKDIR_KEY_FILE, dataKey, key);
+  const bytes = encodeKeyFile(env, WORKDIR_KEY_FILE, dataKey, key, { keyIds: [], isComplete: true });
   await runOffThread(writeCopiesSteps(env.fs, workdir, WORKDIR_KEY_NAMES, bytes));
   return { workdir, dataKey, keyId: key.id, keyFile: bytes, difference: undefined };
 }
@@ -97,10 +99,36 @@ export async function changeWorkdirKey(env: Env, workdir: string, from: Keys, to
     const { dataKey, file } = open();
     // The copy that is known to be good is replaced last.
     const names = [...WORKDIR_KEY_NAMES.filter((name) => name !== file.name), file.name];
-    const bytes = encodeKeyFile(env, WORKDIR_KEY_FILE, dataKey, to);
+    const stored = readSealedDataKeys(env.fs, workdir).find(({ dataKeyId }) => dataKeyId === dataKey.id);
+    const bytes = encodeKeyFile(env, WORKDIR_KEY_FILE, dataKey, to, stored?.history ?? file.history);
     return runOffThread(writeCopiesSteps(env.fs, workdir, names, bytes, file.name));
   });
   return previous;
+}
+
+/** What the key files of a workdir say about one data key. */
+export interface SealedDataKey {
+  readonly dataKeyId: string;
+  /** The keys that open it now. There are several after an interrupted change. */
+  readonly keyIds: readonly string[];
+  readonly history: KeyHistory;
+}
+
+/**
+ * Reads the ids in the key files, and needs no key. The drafts that an interrupted change has left count too, because
+ * they open the data like any copy. @throws FormatError
+ */
+export function readSealedDataKeys(fs: Fs, workdir: string): SealedDataKey[] {
+  const names = WORKDIR_KEY_NAMES.flatMap((name) => [name, `${name}.tmp`]);
+  const copies = names.map((name) => readCopy(fs.plain ?? fs, workdir, name));
+  // A copy that cannot be read now may name another key.
+  const ofUnread = { keyIds: [], isComplete: copies.every(({ failure }) => failure === undefined) };
+  const byDataKey = Map.groupBy(parseKeyFiles(workdir, WORKDIR_KEY_FILE, copies), ({ dataKeyId }) => dataKeyId);
+  return [...byDataKey].map(([dataKeyId, files]) => ({
+    dataKeyId,
+    keyIds: [...new Set(files.map(({ keyId }) => keyId))],
+    history: mergeHistories([...files.map(({ history }) => history), ofUnread]),
+  }));
 }
 
 /** The content of a key file, and the id of the key that opens it. */

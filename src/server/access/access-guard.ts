@@ -32,6 +32,7 @@ import type { RpcServerOptions } from '../../cluster/rpc/net/server.js';
 import type { AccessControl, StoreService } from '../../cluster/rpc/services.js';
 import { FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
 import type { ReachedCluster } from '../../library/client/reach-cluster.js';
+import { ownClients } from '../clients/own-clients.js';
 import { isAdminAction, type Need, needOf } from './call-rules.js';
 import { LockDelegate } from './lock-delegate.js';
 import { TimestampPacer } from './timestamp-pacer.js';
@@ -138,6 +139,9 @@ export class AccessGuard implements AccessControl {
     // because the user's roles may have changed since then.
     if (call.kind === 'timestamp' && result?.kind === 'numbers' && result.first <= call.above) {
       return Promise.resolve(this.#respond(NOT_ISSUED));
+    }
+    if (result?.kind === 'clients' && !permissions.isMonitor) {
+      return Promise.resolve({ ...response, result: ownClients(result, session.user) });
     }
     if (permissions.writable.isAll) return undefined;
     if (failure?.code === 'NOKV_KEY_LOCKED') {

@@ -86,6 +86,8 @@ const RULES: { readonly [C in Call as C['kind']]: Rule<C> } = {
     return caller.readable.isAll && onlyNotesBackup(record, call.merge) ? undefined : admin(call, caller);
   },
   view: monitor,
+  // The guard removes the connections of other users from the list.
+  clients: (call, caller) => (call.step === 'list' ? undefined : admin(call, caller)),
   stores: (call, caller) => (call.step === 'look' ? monitor : admin)(call, caller),
   // Administration.
   access: admin,
@@ -132,6 +134,8 @@ export function isAdminAction(call: Call): boolean {
       return call.merge !== undefined;
     case 'stores':
       return call.step !== 'look';
+    case 'clients':
+      return call.step !== 'list';
     case 'recover':
       return call.step !== 'survey';
     case 'compact':

@@ -20,6 +20,7 @@ import type { OpenOptions } from '../../engine/options.js';
 import { type AdminOptions, ClusterAdmin } from '../../library/client/admin/cluster-admin.js';
 import { SLOT_BYTES } from '../../raft/log/region-log.js';
 import { AccessGuard, checkUsersEnforced } from '../access/access-guard.js';
+import { ConnectedClients } from '../clients/connected-clients.js';
 import { type CheckedStore, withIntegrityChecks } from '../store/integrity-checks.js';
 import { closerOf, type ClusterNode, type CommonNodeOptions, DEFAULT_TIMES, pendingRecords } from '../store/node.js';
 import { startReplicaRepair } from '../store/replica-repair.js';
@@ -92,10 +93,11 @@ export async function startPdMember(env: Env, options: PdMemberOptions): Promise
       }),
     };
     const { servesWithoutReports, localViews, listen, auditLog, checkCaller } = options;
-    service = new PdService(env, opened, { scheduling, servesWithoutReports, localViews });
+    const tracker = new ConnectedClients(env, opened, auditLog);
+    service = new PdService(env, opened, { scheduling, servesWithoutReports, localViews, clients: tracker });
     provide(service.records);
     const access = secret && new AccessGuard(env, { opened, service, auditLog });
-    const serverOptions = { storeId, tls, secret, access, allowEverybody, checkCaller };
+    const serverOptions = { storeId, tls, secret, access, allowEverybody, checkCaller, tracker };
     const server = await serveRpc(env, listen, serverOptions, service);
     const stopRepair = startReplicaRepair(env, opened, transport, options);
     const closeAll = closerOf(opened, server, close);

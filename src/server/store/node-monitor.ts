@@ -12,10 +12,11 @@ import { peersOf } from '../../cluster/raftstore/inspect/store-status.js';
 import { plainSetAsideDirectories } from '../../cluster/raftstore/lifecycle/set-aside.js';
 import type { Peer } from '../../cluster/raftstore/peer.js';
 import { ALARM_KINDS } from '../../cluster/rpc/messages/alarms.js';
-import { NODE_STATS_VIEW, NODE_VIEW, type NodeSummary } from '../../cluster/rpc/node-views.js';
+import { NODE_KEYS_VIEW, NODE_STATS_VIEW, NODE_VIEW, type NodeSummary } from '../../cluster/rpc/node-views.js';
 import { CURRENT_NAME } from '../../engine/files/file-names.js';
 import { isReadableByAll } from '../../env/private-files.js';
 import { processMetrics, runtimeText } from '../../env/process-facts.js';
+import { folderKeysOf } from './folder-keys.js';
 import type { ClusterNode } from './node.js';
 
 export interface MonitorOptions extends TlsFiles {
@@ -64,6 +65,10 @@ export class NodeMonitor {
   readonly view = (name: string): string | undefined => {
     if (this.#started === undefined) return undefined;
     if (name === NODE_STATS_VIEW) return JSON.stringify(redactedCopy({ ...this.stats(), process: processMetrics() }));
+    if (name === NODE_KEYS_VIEW) {
+      const { encryption } = this.#started.node.db.db.parts.env;
+      return JSON.stringify(folderKeysOf(this.#env.fs, this.#options.workdir, encryption?.dataKey.id));
+    }
     if (name !== NODE_VIEW) return undefined;
     const { node, extras, ms } = this.#started;
     const [due] = (this.#tlsStats()?.certificates ?? []).toSorted((a, b) => a.renew_ms - b.renew_ms);

@@ -29,6 +29,7 @@ import type { IdentityMessage, PeerMessage } from '../../cluster/rpc/messages/pe
 import type { LocalViews } from '../../cluster/rpc/node-views.js';
 import { isPdStore } from '../../cluster/rpc/pd-region.js';
 import type { StoreService, Transport } from '../../cluster/rpc/services.js';
+import type { ConnectedClients } from '../clients/connected-clients.js';
 
 export class NodeService implements StoreService, RecordHolder {
   readonly #env: Env;
@@ -36,13 +37,21 @@ export class NodeService implements StoreService, RecordHolder {
   readonly #regions: Regions;
   readonly #cluster: ClusterState;
   readonly #search: IdentitySearch;
+  readonly #clients: ConnectedClients;
   readonly #localViews: LocalViews | undefined;
   /** The new addresses of known stores that have not proved yet that they belong to this cluster, by store id. */
   readonly #unprovenAddresses = new Map<number, string>();
   /** True once PD has registered this store while the cluster still accepted stores without a key. */
   #isAdmitted = false;
 
-  constructor(env: Env, { store, regions, cluster }: OpenedStore, transport: Transport, localViews?: LocalViews) {
+  constructor(
+    env: Env,
+    { store, regions, cluster }: OpenedStore,
+    transport: Transport,
+    clients: ConnectedClients,
+    localViews?: LocalViews,
+  ) {
+    this.#clients = clients;
     this.#localViews = localViews;
     this.#env = env;
     this.#store = store;
@@ -158,6 +167,7 @@ export class NodeService implements StoreService, RecordHolder {
     const { call } = request;
     const { clock } = this.#env;
     if (call.kind === 'record') return answerRecordCall(this.#cluster, clock, call);
+    if (call.kind === 'clients') return Promise.resolve(this.#ownResponse(this.#clients.answer(call)));
     const json = call.kind === 'view' ? this.#localViews?.(call.name) : undefined;
     if (json !== undefined) return Promise.resolve(this.#ownResponse(found({ kind: 'view', json })));
     return this.#store.handle(request, isGone);

@@ -35,6 +35,7 @@ import { reachAs, type ReachedCluster } from '../../library/client/reach-cluster
 import type { RaftLogOptions } from '../../raft/log/raft-log-store.js';
 import { RedisEvaluator } from '../../redis/backend/leader/redis-evaluator.js';
 import { AccessGuard, checkUsersEnforced } from '../access/access-guard.js';
+import { ConnectedClients } from '../clients/connected-clients.js';
 import { refuseDuplicate } from './duplicate-store.js';
 import { type CheckedStore, type IntegrityOptions, withIntegrityChecks } from './integrity-checks.js';
 import { KeyCensus } from './key-census.js';
@@ -152,7 +153,8 @@ export async function startNode(env: Env, options: NodeOptions): Promise<Cluster
     if (bare.cluster.record.bannedStores.includes(storeId)) throw bannedError('Cannot start', storeId);
     checkUsersEnforced(bare, { secret, allowEverybody });
     await refuseDuplicate(env, opened, options);
-    service = new NodeService(env, opened, transport, options.localViews);
+    const tracker = new ConnectedClients(env, opened, options.auditLog);
+    service = new NodeService(env, opened, transport, tracker, options.localViews);
     pd?.discoverMembers(new PdMembersRow(opened, env.log, addresses));
     provide(service);
     const connect = connectorOf(env, options, opened);
@@ -163,7 +165,7 @@ export async function startNode(env: Env, options: NodeOptions): Promise<Cluster
       else alarms.raise('overloaded', detail);
     };
     const serverOptions = { storeId, tls, secret, access, onOverload, allowEverybody, clientsRoom, checkCaller };
-    const server = await serveRpc(env, options.listen, serverOptions, service);
+    const server = await serveRpc(env, options.listen, { ...serverOptions, tracker }, service);
     pd?.reportLoad(loadReaderOf(env.clock, opened, server.times));
     if (pd !== undefined) ({ janitor, splitter } = startBackgroundTasks(env, options, opened, pd));
     census = startKeyCensus(env, options, opened);

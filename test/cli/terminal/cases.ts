@@ -262,6 +262,7 @@ export const PEER_ARGS: Readonly<Record<string, string>> = {
   'backup create': '--to to',
   'backup follow': '--to to',
   'backup restore': '--from ../backups',
+  'clients close': 'store1-0a-1',
   'cluster health': '--wait 1m',
   del: 'k',
   get: 'k',

@@ -161,6 +161,10 @@ export function samplesAt(ts: number, nowMs: number): Record<Call['kind'], reado
       storeId: 9,
     })),
     record: [{ kind: 'record', merge: LEGACY_RECORD }],
+    clients: [
+      { kind: 'clients', step: 'list' },
+      { kind: 'clients', step: 'close', connection: 'store9-0a-1' },
+    ],
     access: [{ kind: 'access', offer: value }],
     compact: [
       { kind: 'compact', step: 'poll', runId: 9 },

@@ -117,6 +117,23 @@ it('a restore into plain stores also refuses the encrypted backup of a plain dat
   expect([refused.status, refused.stderr]).toEqual([2, expect.stringContaining('encrypted backup into plain files')]);
 });
 
+it('key show --cluster tells a resealed store, and prints no key', async () => {
+  const cluster = await startCluster('resealed', ` ${KEY}`);
+  const newId = (dataOf(run('key create --out next.key --json')) as { key_id: string }).key_id;
+  outputOf(run('key change --of resealed --from-file data.key --to-file next.key'));
+  const text = outputOf(run(`key show ${cluster} --file data.key`));
+  expect(text).toMatch(
+    new RegExp(`^store 1 +${newId} +[\\da-f]{16} +only resealed; was ${keyId}\npd 1 .* not encrypted$`, 'm'),
+  );
+  expect(text).toContain(`With an old copy of a key file, key ${keyId} opens store 1.`);
+  const variables = { NOKV_CLUSTER: cluster.split(' ')[1]! };
+  const json = dataOf(run('key show --json', variables));
+  expect(json).toMatchObject({ folders: [{ state: 'resealed', earlier_key_ids: [keyId] }, { state: 'plain' }] });
+  expect(text + JSON.stringify(json)).not.toMatch(/[\da-f]{17}|[\w+/]{43}=/);
+  expect(outputOf(run('key show --file data.key', variables))).toBe(`data.key has key ${keyId}\n`);
+  expect(run(`key show ${cluster} --of vault`).status).toBe(2);
+});
+
 it('key show reports a missing place without advice about backups', () => {
   const { stderr } = run('key show --of absent');
   expect(stderr).toContain('Cannot show the key of');

@@ -68,6 +68,7 @@ const ALLOWED: Record<Call['kind'], readonly Identity[]> = {
   ...{ lead: ADMINS, members: ADMINS, split: ADMINS, merge: ADMINS, join: ADMINS, forget: ADMINS },
   ...{ 'drop-history': ADMINS, 'realign-time': ADMINS, recover: ADMINS, digest: ADMINS },
   ...{ ids: ADMINS, stores: ADMINS, record: ADMINS, access: ADMINS, compact: ADMINS },
+  clients: ADMINS,
 };
 
 const secret = sharedSecretOf(SECRET);
@@ -136,7 +137,8 @@ describe('an RPC', () => {
   it('is served for exactly the identities that may make it', async () => {
     for (const call of samples) {
       const isListing = call.kind === 'stores' && call.step === 'look';
-      await expectAllowed(call, isListing ? MONITORS : ALLOWED[call.kind]);
+      if (call.kind === 'clients' && call.step === 'list') await expectAllowed(call, EVERYBODY);
+      else await expectAllowed(call, isListing ? MONITORS : ALLOWED[call.kind]);
     }
     await expectAllowed({ kind: 'record', merge: undefined }, EVERYBODY);
     const { record } = world.nodes.get(1)!.cluster;

@@ -43,6 +43,7 @@ const IS_GATED: Readonly<Record<Call['kind'], boolean>> = {
   'realign-time': false,
   compact: false,
   record: false,
+  clients: false,
   access: false,
   recover: false,
   timestamp: false,

@@ -196,6 +196,13 @@ export class LockTable {
     for (const { locks } of this.#byStart.get(start)?.groups ?? []) yield* locks;
   }
 
+  /** Returns the number of locks of the transaction with this startTs. */
+  countOf(start: number): number {
+    let count = 0;
+    for (const { locks } of this.#byStart.get(start)?.groups ?? []) count += locks.size;
+    return count;
+  }
+
   /** Returns the lock of the transaction with this startTs if it has exactly one. */
   onlyLockOf(start: number): HeldLock | undefined {
     return this.#byStart.get(start)?.only;

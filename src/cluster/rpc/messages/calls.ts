@@ -12,6 +12,7 @@ import type { Details, NokvErrorCode } from '../../../base/errors.js';
 import type { AdminCall, AdminResult } from './admin.js';
 import type { BackupCall, BackupResult } from './backup.js';
 import type { ChangesCall, ChangesResult } from './changes.js';
+import type { ClientsCall, ClientsResult } from './clients.js';
 import type { ExecuteCall, ExecuteResult } from './execute.js';
 import type { FollowCall, FollowResult } from './follow.js';
 import type { BulkCall, PieceResult } from './ingest.js';
@@ -26,6 +27,7 @@ export type Call =
   | BulkCall
   | TxnCall
   | ChangesCall
+  | ClientsCall
   | FollowCall
   | AdminCall
   | PdCall;
@@ -37,6 +39,7 @@ export type Result =
   | PieceResult
   | TxnResult
   | ChangesResult
+  | ClientsResult
   | FollowResult
   | AdminResult
   | PdResult;

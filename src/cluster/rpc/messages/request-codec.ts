@@ -11,6 +11,7 @@ import { ADMIN_CALLS } from './admin-codec.js';
 import { BACKUP_CALLS } from './backup.js';
 import { type Call, PREDECESSORS_MAX, type Request, type RequestId } from './calls.js';
 import { CHANGES_CALLS } from './changes-codec.js';
+import { CLIENTS_CALLS } from './clients.js';
 import { RECORD_TRAILER, withRecordTrailer } from './cluster-record.js';
 import { type ExecuteCall, readExecuteCall, writeExecuteCall } from './execute.js';
 import type { FieldReader } from './field-reader.js';
@@ -31,6 +32,7 @@ const CALLS = union<Exclude<Call, KvCall | TxnCall | ExecuteCall>, 'kind'>('kind
   ...BACKUP_CALLS,
   ...BULK_CALLS,
   ...CHANGES_CALLS,
+  ...CLIENTS_CALLS,
   ...FOLLOW_CALLS,
   ...PD_CALLS,
 });

@@ -12,6 +12,7 @@ import { ADMIN_RESULTS } from './admin-codec.js';
 import { BACKUP_RESULTS } from './backup.js';
 import type { Failure, Result, RpcResponse } from './calls.js';
 import { CHANGES_RESULTS } from './changes-codec.js';
+import { CLIENTS_RESULTS } from './clients.js';
 import { RECORD_TRAILER, withRecordTrailer } from './cluster-record.js';
 import { type ExecuteResult, writeExecuteResult } from './execute.js';
 import type { FieldReader } from './field-reader.js';
@@ -31,6 +32,7 @@ const RESULTS = union<Exclude<Result, KvResult | TxnResult | ExecuteResult>, 'ki
   ...BACKUP_RESULTS,
   ...BULK_RESULTS,
   ...CHANGES_RESULTS,
+  ...CLIENTS_RESULTS,
   ...FOLLOW_RESULTS,
   ...PD_RESULTS,
 });

@@ -26,7 +26,15 @@ import type { FieldReader } from '../messages/field-reader.js';
 import { type CallerCredentials, CallerLogin, refused } from './caller-login.js';
 import { Channel, type ChannelHost } from './channel.js';
 import type { FrameWriter } from './frame-writer.js';
-import { helloFrame, messageIn, messageOf, readRefusal, readWelcome, type Welcome } from './handshake.js';
+import {
+  helloFrame,
+  messageIn,
+  messageOf,
+  programNameOf,
+  readRefusal,
+  readWelcome,
+  type Welcome,
+} from './handshake.js';
 import { explainRefusal } from './protocol-version.js';
 import { NO_HOLDER, RecordExchange } from './record-exchange.js';
 import type { TurnOutbox } from './turn-outbox.js';
@@ -170,7 +178,8 @@ export class Caller implements ChannelHost {
         return;
       }
       this.#opening = { resolve, reject };
-      const frame = helloFrame({ address: '', ...this.#identity }, this.#env.random);
+      const address = this.#identity.storeId === 0 ? programNameOf(this.#env.host) : '';
+      const frame = helloFrame({ address, ...this.#identity }, this.#env.random);
       this.#hello = messageOf(frame);
       this.#timer = this.#env.clock.setTimer(OPENING_MS_MAX, () => this.close(this.#silence()));
       this.channel.connection.write(frame);

@@ -34,6 +34,9 @@ export class Channel implements ConnectionHandler, Sender {
   isSlow = false;
   /** When data last arrived, in monotonic milliseconds. */
   receivedMs: number;
+  /** The bytes that have arrived, and those that the host has composed. */
+  receivedBytes = 0;
+  sentBytes = 0;
   readonly #clock: Clock;
   readonly #outbox: TurnOutbox;
   readonly #host: ChannelHost;
@@ -75,11 +78,13 @@ export class Channel implements ConnectionHandler, Sender {
   compose(writer: FrameWriter): void {
     this.#isFlushScheduled = false;
     if (!this.#isClosed) this.#host.compose(writer);
+    this.sentBytes += writer.pendingBytes;
   }
 
   onData(bytes: Buffer): void {
     if (this.#isClosed) return;
     this.receivedMs = this.#clock.monotonicMs();
+    this.receivedBytes += bytes.length;
     try {
       this.#frames.add(bytes);
       while (!this.#isClosed && this.#frames.next()) this.#readMessages();

@@ -49,6 +49,11 @@ export class FrameWriter extends ByteWriter {
     return this.length === 0;
   }
 
+  /** The size of what `take` would return. */
+  get pendingBytes(): number {
+    return this.length + this.#outsideBytes;
+  }
+
   begin(kind: number): void {
     if (this.#frameAt >= 0 && this.#frameBytes() >= FRAME_BYTES_FULL) this.#endFrame();
     if (this.#frameAt < 0) {

@@ -8,7 +8,7 @@ import type { Salting } from '../../../base/auth/catalog.js';
 import { isSalting, randomBytes } from '../../../base/auth/scram.js';
 import { equalBytes } from '../../../base/bytes/bytes.js';
 import { bool, bytes, checked, clock, type Codec, int, struct, text } from '../../../base/bytes/schema.js';
-import type { Random, SharedSecret } from '../../../base/env.js';
+import type { Host, Random, SharedSecret } from '../../../base/env.js';
 import { NokvError, type NokvErrorCode } from '../../../base/errors.js';
 import { VERSIONS } from '../../../base/features.js';
 import {
@@ -40,8 +40,8 @@ export interface Hello {
   /** The store that the caller expects. 0 accepts any store. */
   readonly wantedStoreId: number;
   /**
-   * The address that the caller advertises. It is empty for a client, and for a store that listens on a wildcard
-   * address.
+   * The address that a store advertises, which is empty if it listens on a wildcard address. A client sends the name of
+   * its process instead (`programNameOf`), which a node of 0.10.0 ignores.
    */
   readonly address: string;
 }
@@ -123,6 +123,9 @@ export function messageIn(fields: FieldReader): Uint8Array {
 }
 
 const nonceOf = (random: Random): Uint8Array => randomBytes(random, NONCE_BYTES);
+
+/** The name by which `nokv clients` shows a process, such as "4711@web-1". */
+export const programNameOf = ({ pid, name }: Host): string => `${pid}@${name}`;
 
 export function helloFrame(hello: Omit<Hello, 'versionMin' | 'versionMax'>, random: Random) {
   return frameOf(KIND_HELLO, (writer) => {

@@ -34,7 +34,7 @@ import type { PeerMessage } from '../messages/peer.js';
 import { readRequest } from '../messages/request-codec.js';
 import { writeResponse } from '../messages/response-codec.js';
 import { BUSY, RESPONSES_UNREAD } from '../request-cost.js';
-import type { AccessControl, StoreService } from '../services.js';
+import type { AccessControl, ClientTracker, StoreService, TrackedClient } from '../services.js';
 import type { Admission, Permit } from './admission.js';
 import { Channel, type ChannelHost } from './channel.js';
 import type { FrameWriter } from './frame-writer.js';
@@ -53,6 +53,7 @@ export interface ServerState {
   readonly storeId: number;
   readonly secret: SharedSecret | undefined;
   readonly access: AccessControl;
+  readonly tracker: ClientTracker | undefined;
   readonly connectionsMax: number;
   readonly admission: Admission;
   readonly responses: ResponseBudget;
@@ -73,6 +74,8 @@ export interface ServerState {
  */
 const UNREAD_MS_MAX = 30_000;
 const PAUSE_BYTES_MIN = MIB;
+/** The name of a client's process is cut to this length. */
+const PROGRAM_LENGTH_MAX = 100;
 /** The page size limit of a get, a scan or a change feed request. */
 const RESULT_BYTES_MAX = 4 * MIB;
 
@@ -103,6 +106,8 @@ export class ServedConnection implements ChannelHost {
   #login: ServedLogin | undefined = undefined;
   /** The caller's identity. Undefined on a server without a secret, where every caller may do everything. */
   #session: Session | undefined = undefined;
+  /** Set together with `#caller` if the caller is a client. */
+  #tracked: TrackedClient | undefined = undefined;
   /** The cluster record that the welcome carried. */
   #welcomed: ClusterRecord | undefined = undefined;
   /** Set together with `#caller`. */
@@ -156,6 +161,7 @@ export class ServedConnection implements ChannelHost {
     }
     switch (kind) {
       case KIND_REQUEST:
+        if (this.#tracked !== undefined) this.#tracked.requests++;
         this.#request(fields);
         return;
       case KIND_CANCEL: {
@@ -284,6 +290,13 @@ export class ServedConnection implements ChannelHost {
     const remote = { storeId: hello.storeId, protocol: protocolOf(hello), record: BLANK_RECORD };
     this.#records = new RecordExchange(records, remote, true, this.#welcomed);
     this.#isAdmitted = hello.storeId === 0;
+    if (hello.storeId !== 0 || this.channel.isClosed) return;
+    this.#tracked = this.#state.tracker?.track({
+      channel: this.channel,
+      user: this.#session?.user ?? '',
+      program: hello.address.slice(0, PROGRAM_LENGTH_MAX),
+      countWaiting: (kind) => this.#requests.values().filter((one) => one.kind === kind && one.permit).length,
+    });
   }
 
   #admit({ storeId, address }: Hello): void {
@@ -335,6 +348,7 @@ export class ServedConnection implements ChannelHost {
         : state.access.handle(session, limited, isGone, remote);
     handling.then(
       (response) => {
+        this.#tracked?.onResponse(limited, response);
         const amending = session && state.access.amend?.(session, limited, response);
         if (amending === undefined) this.#respond(request, response);
         else void amending.then((amended) => this.#respond(request, amended));
@@ -414,6 +428,7 @@ export class ServedConnection implements ChannelHost {
     }
     if (this.#closeIfRevoked()) return;
     this.#recheckRecords();
+    this.#tracked?.onSecond(nowMs);
     if (this.#unreadMs === 0) {
       if (silentMs > CALLER_SILENCE_MS_MAX) this.close();
       // Only a socket with buffered data reports that it has drained.
@@ -434,6 +449,7 @@ export class ServedConnection implements ChannelHost {
   onClosed(reason: Error | undefined): void {
     const state = this.#state;
     state.forget(this);
+    this.#tracked?.onClosed();
     if (this.#caller?.storeId === 0) state.clients--;
     else if (this.#caller !== undefined) state.stores--;
     state.inputBytes -= this.#inputBytes;

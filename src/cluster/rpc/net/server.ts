@@ -20,7 +20,7 @@ import type {
 import { NokvError } from '../../../base/errors.js';
 import { HeldConnection } from '../../../base/held-connection.js';
 import { ThrottledLog } from '../../../base/throttled-log.js';
-import type { AccessControl, StoreService } from '../services.js';
+import type { AccessControl, ClientTracker, StoreService } from '../services.js';
 import { Admission, type AdmissionOptions } from './admission.js';
 import { refusalFrame } from './handshake.js';
 import { RequestTimes } from './request-times.js';
@@ -34,6 +34,7 @@ export interface RpcServerOptions extends AdmissionOptions {
   readonly secret?: SharedSecret | undefined;
   /** Lets users log in, if there is a secret. Default: only the secret opens a connection. */
   readonly access?: AccessControl | undefined;
+  readonly tracker?: ClientTracker | undefined;
   /**
    * Allows a non-loopback address without TLS or a secret. Anyone who reaches the port can then read, change and delete
    * all data, and impersonate a store.
@@ -134,6 +135,7 @@ class Server implements RpcServer {
       storeId: options.storeId,
       secret: options.secret,
       access: options.access ?? withoutUsers(env, service),
+      tracker: options.tracker,
       connectionsMax: Math.min(options.connectionsMax ?? 4096, options.clientsRoom ?? Infinity),
       admission,
       responses: { bytesMax: admission.responseBytesMax, bytes: 0 },

@@ -82,6 +82,11 @@ export class AdminSession {
     this.#published = credentials.published ?? new PublishedAddresses();
   }
 
+  /** The local addresses of the open connections. */
+  get localAddresses(): string[] {
+    return this.#pool.localAddresses;
+  }
+
   /** Starts the time limit of an operation that polls every `delayMs`. */
   poll(timeoutMs: number, delayMs: number, signal?: AbortSignal): Poller {
     return new Poller(this.env.clock, { timeoutMs, delayMs, signal });

@@ -11,6 +11,7 @@
 import type { Catalog } from '../../../base/auth/catalog.js';
 import type { Env } from '../../../base/env.js';
 import type { Call, Result } from '../../../cluster/rpc/messages/calls.js';
+import type { ConnectionReport } from '../../../cluster/rpc/messages/clients.js';
 import { AnyVersionRecord, type DefaultIsolation } from '../../../cluster/rpc/messages/cluster-record.js';
 import type { ControlPlaneMember, ReportedStore, StoresCall, StoresReport } from '../../../cluster/rpc/messages/pd.js';
 import type { NodeStatus, RegionStatus } from '../../../cluster/rpc/messages/status.js';
@@ -24,6 +25,8 @@ import {
   type RequestOptions,
   type ResultOf,
 } from './admin-session.js';
+import { type ClientList, closeClient, listClients } from './clients.js';
+import { type ClusterKeys, readClusterKeys } from './cluster-keys.js';
 import {
   type ClusterSettings,
   raiseVersion,
@@ -172,6 +175,20 @@ export class ClusterAdmin {
 
   setEncryptionRule(rule: 'lifted' | 'unset'): Promise<ClusterSettings> {
     return this.#run((session) => setEncryptionRule(session, rule));
+  }
+
+  /** Reads the ids of the encryption keys of every node. */
+  keys(): Promise<ClusterKeys> {
+    return this.#run(readClusterKeys);
+  }
+
+  /** Lists the client connections of every node. */
+  clients(): Promise<ClientList> {
+    return this.#run(listClients);
+  }
+
+  closeClient(id: string): Promise<ConnectionReport> {
+    return this.#run((session) => closeClient(session, id));
   }
 
   /** Returns the users and roles. */

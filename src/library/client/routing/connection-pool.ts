@@ -64,6 +64,11 @@ export class ConnectionPool {
     this.#outbox = new TurnOutbox(env.clock);
   }
 
+  /** The local addresses of the open connections. */
+  get localAddresses(): string[] {
+    return this.endpoints.flatMap(({ connection }) => connection?.caller.channel.connection.localAddress ?? []);
+  }
+
   /** See `TurnOutbox.beforeFlush`. */
   beforeFlush(task: () => void): void {
     this.#outbox.beforeFlush(task);

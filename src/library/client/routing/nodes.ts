@@ -148,7 +148,7 @@ export class Nodes {
 
   /** The local addresses of the open connections. */
   get localAddresses(): string[] {
-    return this.#pool.endpoints.flatMap(({ connection }) => connection?.caller.channel.connection.localAddress ?? []);
+    return this.#pool.localAddresses;
   }
 
   /**
