@@ -31,6 +31,7 @@ const LAYERS = [
   'library/keyv', // the Keyv adapter
   'index.ts', // what `import 'nokv'` exports
   'redis', // the Redis gateway and its backends
+  'server/clients', // the client connections of a node
   'server/access', // the permission checks of a node
   'server/redis', // the process of `nokv redis`
   'server/store', // the process of `nokv serve`
@@ -128,7 +129,7 @@ const ENGINE_EXPORTS = {
   core: 'backup-log-stats nothing-written',
   corruption: 'bad-sectors findings',
   digest: 'backup-digest content-digest family-totals row-digest',
-  encryption: 'single-files',
+  encryption: 'key-files single-files',
   estimate: 'range-estimate',
   external: 'built-table export-tables ingest plain-table table-writer',
   files: `cut-off-restore durable-directory file-names free-bytes key-file-names memory-file mode-file
@@ -153,7 +154,6 @@ const ENGINE_EXPORTS_FOR = {
     '.': 'value-pointer',
     changes: 'index-file',
     copy: 'file-copy memtable-table pinned-state value-check',
-    encryption: 'key-files',
     manifest: 'manifest-log',
     wal: 'format',
     watch: 'change-of ingest-reader range-index resume',

@@ -157,7 +157,7 @@ export function parseKeyFiles(place: string, kind: KeyFileKind, copies: readonly
     }
     if (!isIntact || version !== kind.version) continue;
     if (typeof keyId === 'string' && typeof dataKeyId === 'string' && typeof sealed === 'string') {
-      intact.push({ name, bytes, keyId, dataKeyId, sealed, history: decodeHistory(history, keyId, String(sum)) });
+      intact.push({ name, bytes, keyId, dataKeyId, sealed, history: decodeHistory(history, keyId, sum) });
     }
   }
   if (intact.length === 0 && later !== undefined) throw later;

@@ -95,7 +95,7 @@ function silenceRemark({ name, connections, silentMs, commits }: Program): strin
   const first = connections[0] as ListedConnection;
   const locks = connections.flatMap((one) => one.locks);
   const snapshotAgeMs = connections.reduce((most, one) => Math.max(most, one.snapshotAgeMs), 0);
-  const unfinished = `It has left ${formatCountOf(commits, 'commit')} unfinished, whose locks have been removed.`;
+  const unfinished = `It has left ${formatCountOf(commits, 'commit')} unfinished, so it may have held locks until they expired.`;
   return [
     `${harmlessCell(name)} at ${first.program === '' ? first.address : hostOf(first)}`,
     `has sent nothing for ${formatDuration(silentMs)}, so it may be stopped or cut off.`,

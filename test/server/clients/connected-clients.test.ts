@@ -93,7 +93,7 @@ describe('the list of clients', () => {
     const client = await connectFrom(cluster);
     const add = () =>
       client.transaction(async (txn) => {
-        for (const key of ['a', 'z']) await txn.put(key, `${(await txn.get(key))?.length}`);
+        for (const key of ['a', 'z']) txn.put(key, `${(await txn.get(key))?.length}`);
       });
     await cluster.settled(Promise.all(Array.from({ length: 8 }, add)));
     await cluster.pass(4000);
@@ -190,7 +190,7 @@ describe('closing a connection', () => {
     const [again] = from(await listOf(cluster));
     expect(again?.id.split('-')[1]).not.toBe(id.split('-')[1]);
     const codeOf = (text: string) =>
-      cluster.settled(cluster.admin().closeClient(text)).catch((error: { code: string }) => error.code);
+      cluster.settled(cluster.admin().closeClient(text)).catch((error: unknown) => (error as { code: string }).code);
     const withNewSerial = id.replace(/\d+$/, again!.id.split('-')[2]!);
     for (const stale of [id, withNewSerial, 'store7-0a-1']) expect(await codeOf(stale)).toBe('NOKV_NOT_FOUND');
     for (const wrong of ['', again!.address, 'store0-0a-1']) expect(await codeOf(wrong)).toBe('NOKV_INVALID');
