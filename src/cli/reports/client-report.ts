@@ -2,13 +2,12 @@
 
 import { harmlessCell } from '../../base/text/harmless-text.js';
 import { formatBytes, formatCount, formatCountOf, formatDuration } from '../../base/text/units.js';
-import { PING_IDLE_MS } from '../../cluster/rpc/format.js';
 import type { ConnectionReport, LockReport } from '../../cluster/rpc/messages/clients.js';
 import type { ClientList, ListedConnection } from '../../library/client/admin/clients.js';
 import { right, type Table } from '../format/table.js';
 
-/** A running client sends a ping at least every PING_IDLE_MS. */
-const STOPPED_MS = PING_IDLE_MS + 5_000;
+/** A running client sends a ping at least every 15 seconds (PING_IDLE_MS in rpc/format.ts). */
+const STOPPED_MS = 20_000;
 /** A running client sends a heartbeat every 2 seconds while it commits. */
 const STOPPED_IN_COMMIT_MS = 3_000;
 /** A running transaction's locks may lack a connection for a moment. A remark mentions only older ones. */
