@@ -30,6 +30,8 @@ export const VERSIONS = {
       timestampWitness: 5,
       /** A get may carry the term of the follower in its sender's process, which saves the leader a ReadIndex. */
       readWitness: 5,
+      /** The cluster record may have a steering, and a store may report the handicap EVICTED. */
+      steering: 5,
     },
   },
   /** The protocol between the members of a shared database and its owner. */

@@ -77,6 +77,8 @@ export const SEQ_MAX = Number.MAX_SAFE_INTEGER;
 
 /** The smallest allowed split size of a region, in bytes. A smaller region is not worth the cost of its Raft group. */
 export const REGION_BYTES_MIN = MIB;
+/** A Raft snapshot whose sender reports no progress gets one second per MiB, so a lower rate would make it time out. */
+export const SNAPSHOT_RATE_MIN = MIB;
 
 /** Levels of the tree: L0 ... L6. */
 export const LEVEL_COUNT = 7;

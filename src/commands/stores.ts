@@ -1,5 +1,6 @@
 import { InspectingCommand } from '../cli/command/inspecting-command.js';
 import { clusterFlags } from '../cli/flags/common-flags.js';
+import { steeringJson, steeringLines } from '../cli/reports/steering-report.js';
 import { STORE_COLUMNS, storeCells, storeJson } from '../cli/reports/store-report.js';
 
 export default class Stores extends InspectingCommand<typeof Stores> {
@@ -12,8 +13,9 @@ export default class Stores extends InspectingCommand<typeof Stores> {
 
   override async run(): Promise<{ stores: readonly object[] }> {
     const { ClusterAdmin } = await import('../library/client/admin/cluster-admin.js');
-    const { stores } = await ClusterAdmin.fromFlags(this.flags).stores();
+    const { stores, steering } = await ClusterAdmin.fromFlags(this.flags).stores();
     await this.table(STORE_COLUMNS, stores.map(storeCells));
-    return { stores: stores.map(storeJson) };
+    for (const line of steeringLines(steering)) await this.text(line);
+    return { stores: stores.map(storeJson), ...steeringJson(steering) };
   }
 }

@@ -149,6 +149,14 @@ describe.each([
     expect(identities.size).toBe(3);
   });
 
+  it('can be steered only at a version that all its nodes understand', async () => {
+    const cluster = await new Cluster(new SimulatedWorld(1), 1, 1, 0).start();
+    await cluster.agreed();
+    const steering = cluster.command((admin) => admin.steer({ kind: 'log-level', value: 'warn' }));
+    const outcome = await steering.then(() => 'steered', String);
+    expect(outcome).toContain(isLegacy ? 'still at version 4' : 'steered');
+  });
+
   it('refuses a store that is started with its PD by mistake', async () => {
     const world = new SimulatedWorld(1);
     const ours = await new Cluster(world, 1, 1, 1).start();

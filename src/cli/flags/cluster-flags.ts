@@ -2,7 +2,7 @@
 
 import { custom, integer, option, string } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
-import { MIB, REGION_BYTES_MIN } from '../../base/limits.js';
+import { REGION_BYTES_MIN, SNAPSHOT_RATE_MIN } from '../../base/limits.js';
 import { readableKey } from '../../base/text/escaped-text.js';
 import type { NewTopology } from '../../cluster/config/topology-file.js';
 import { type KeyFormat, parseBound } from '../format/key-format.js';
@@ -44,11 +44,10 @@ export const regionSizeFlag = custom<number>({
 
 export const snapshotRateFlag = custom<number>({
   description:
-    'bytes of Raft snapshots that the store sends per second at most, to rebuild and move replicas (default 100MiB)',
+    'bytes of Raft snapshots that the store sends per second at most, to rebuild and move replicas, unless the cluster sets a rate (default 100MiB)',
   env: 'NOKV_SNAPSHOT_RATE',
   helpValue: 'SIZE',
-  // A copy whose sender reports no progress gets one second per MiB.
-  parse: sizeParser(MIB, (text) => `A snapshot rate of ${text} is too low: the minimum is 1MiB`),
+  parse: sizeParser(SNAPSHOT_RATE_MIN, (text) => `A snapshot rate of ${text} is too low: the minimum is 1MiB`),
 })();
 
 /** The flags that define the initial regions of a new cluster. */

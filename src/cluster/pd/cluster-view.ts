@@ -5,6 +5,7 @@
 
 import type { ReportedStore, StoreState } from '../rpc/messages/pd.js';
 import type { RegionStatus } from '../rpc/messages/status.js';
+import { type ActiveSteering, evictionLeftMs } from '../rpc/messages/steering.js';
 import type { KnownStore, Registry, StoreFacts } from './registry.js';
 import { type ClusterSnapshot, type RegionInfo, SILENT_MS } from './schedule/snapshot.js';
 
@@ -26,6 +27,7 @@ export function snapshotOf(
   drained: ReadonlySet<number>,
   nowMs: number,
   routes = registry.routes,
+  steering?: ActiveSteering,
 ): ClusterSnapshot {
   const stores = [...registry.known].map(([storeId, { heardMs, facts }]) => ({
     storeId,
@@ -33,7 +35,7 @@ export function snapshotOf(
     silentMs: nowMs - heardMs,
     isReporting: recentFacts(registry, storeId, nowMs) !== undefined,
     isDrained: drained.has(storeId),
-    isUnfit: facts?.alarms?.some(({ kind }) => UNFIT_ALARMS.includes(kind)),
+    isUnfit: evictionLeftMs(steering, storeId) > 0 || facts?.alarms?.some(({ kind }) => UNFIT_ALARMS.includes(kind)),
     hasGuessedSizes: facts?.hasGuessedSizes,
     freeBytes: facts?.freeBytes === 0 ? undefined : facts?.freeBytes,
     totals: registry.shares.of(storeId).scheduled,

@@ -19,6 +19,7 @@ import type {
   TimestampCall,
 } from '../rpc/messages/pd.js';
 import type { ReportedStatus } from '../rpc/messages/status.js';
+import { activeSteering, type ActiveSteering } from '../rpc/messages/steering.js';
 import type { LocalViews } from '../rpc/node-views.js';
 import { MEMBERS_VIEW } from '../rpc/pd-region.js';
 import { LOAD_VIEW, LoadHistory } from './dashboard/load-history.js';
@@ -132,6 +133,7 @@ export class Leadership {
         clusterId: region.clusterId,
         registry: this.registry,
         drained: this.#storeCommands.drained,
+        steering: () => this.#steering,
         confirm: () => region.confirm(term),
       });
     this.#traffic = new TrafficHistory(env.clock);
@@ -217,7 +219,14 @@ export class Leadership {
       stores: this.#storeCommands.report(nowMs),
       operators: this.#controller?.report(nowMs) ?? [],
       snapshots: this.registry.snapshots.list(nowMs),
+      steering: this.#steering,
     };
+  }
+
+  /** The pause and the leader evictions that are in force. They are in the cluster record, which every member has. */
+  get #steering(): ActiveSteering | undefined {
+    const { record, clocks } = this.#region;
+    return record.steering && activeSteering(record.steering, clocks.confirmedWallMs);
   }
 
   /** Returns the named dashboard view as JSON. @throws (rejects) NokvError NOKV_NOT_FOUND for an unknown name */

@@ -11,6 +11,7 @@ import { hasCode, NokvError } from '../../base/errors.js';
 import type { ChangePeerCall, ForgetCall, TransferLeaderCall } from '../rpc/messages/admin.js';
 import type { OperatorState, ReportedOperator } from '../rpc/messages/pd.js';
 import type { NodeStatus } from '../rpc/messages/status.js';
+import type { ActiveSteering } from '../rpc/messages/steering.js';
 import { allowanceMsOf } from '../rpc/snapshot-watch.js';
 import { snapshotOf } from './cluster-view.js';
 import type { Registry } from './registry.js';
@@ -40,6 +41,8 @@ export interface OperatorControllerHost {
   readonly drained: ReadonlySet<number>;
   readonly options: ScheduleOptions;
   readonly caller: StoreCaller;
+  /** Returns the pause and the leader evictions that are in force. */
+  steering?(): ActiveSteering | undefined;
   /** Confirms with a quorum that this member still leads PD, and rejects otherwise. */
   confirm(): Promise<void>;
 }
@@ -126,10 +129,12 @@ export class OperatorController {
     for (const [regionId, untilMs] of this.#cooldowns) {
       if (untilMs <= nowMs) this.#cooldowns.delete(regionId);
     }
+    const steering = this.#host.steering?.();
+    const isPaused = (steering?.pauseLeftMs ?? 0) > 0;
     const plan = schedule(
-      snapshotOf(registry, drained, nowMs, this.#routesOfRound()),
+      snapshotOf(registry, drained, nowMs, this.#routesOfRound(), steering),
       // Balancing waits until all regions have reported. Before that, a full store could look empty.
-      { ...options, isBalancing: options.isBalancing && registry.isComplete },
+      { ...options, isBalancing: options.isBalancing && registry.isComplete && !isPaused },
       [...this.#running.values()].map(({ operator }) => operator),
       new Set(this.#cooldowns.keys()),
     );

@@ -21,6 +21,7 @@ import {
 } from '../../raft/core/index.js';
 import type { RegionLog } from '../../raft/log/region-log.js';
 import type { RegionChanges } from './changefeed/region-changes.js';
+import type { Fitness } from './fitness/fitness.js';
 import { isRepairedBy } from './fitness/lost-rows.js';
 import { LockTable } from './mvcc/lock-table.js';
 import { PeerMaintenance } from './peer-maintenance.js';
@@ -46,6 +47,7 @@ export interface RaftTimes {
 
 export interface PeerHost extends RequestsHost {
   readonly times: RaftTimes;
+  readonly fitness: Pick<Fitness, 'isEvicted'>;
   /** Why the store cannot append to its Raft log now. Undefined while it can. */
   readonly stalledReply: () => Reply | undefined;
   /** Asks the store to process the peer in its next iteration. */
@@ -353,10 +355,13 @@ export class Peer {
     const { progress, leadTransferee } = this.node.status();
     if (leadTransferee !== 0) return;
     const { voters } = this.#region.confState;
-    // Prefer an active follower, and among those the one with the longest log.
+    const evicted = (id: number): number => Number(this.#host.fitness.isEvicted(this.storeOf(id)));
+    // Prefer an active follower, then one whose store may have leaders, and then the one with the longest log.
     const [next] = progress.all
       .filter(({ id }) => id !== this.#region.peerId && voters.includes(id))
-      .sort((a, b) => Number(b.recentActive) - Number(a.recentActive) || b.match - a.match);
+      .sort(
+        (a, b) => Number(b.recentActive) - Number(a.recentActive) || evicted(a.id) - evicted(b.id) || b.match - a.match,
+      );
     if (next === undefined) return;
     this.callRaft(() => {
       this.node.transferLeader(next.id);

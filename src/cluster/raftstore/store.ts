@@ -11,6 +11,7 @@ import { CorruptionError, hasCode, NokvError } from '../../base/errors.js';
 import { wallMsOf } from '../../base/time/timestamp.js';
 import type { Request, RpcResponse } from '../rpc/messages/calls.js';
 import type { PeerMessage } from '../rpc/messages/peer.js';
+import { activeSteering, evictionLeftMs } from '../rpc/messages/steering.js';
 import type { StoreService } from '../rpc/services.js';
 import type { AdminCommands } from './admin/admin-commands.js';
 import { drainLeaders } from './admin/transfer-leader.js';
@@ -309,7 +310,7 @@ export class Store implements StoreService {
  * the error with which its flushes or compactions keep failing.
  */
 function checkSelf(
-  { alarms, fitness, space, timestamps }: Regions,
+  { alarms, clocks, cluster, fitness, space, timestamps }: Regions,
   syncer: LogSyncer,
   stall: WriteStall,
   jobFailure: Error | undefined,
@@ -324,10 +325,13 @@ function checkSelf(
   // A store that is full or stalled has an alarm that names the cause already.
   if (jobFailure === undefined || isFull || stall.reason !== '') alarms.clear('background-failed');
   else alarms.raise('background-failed', jobFailure.message);
+  const { steering } = cluster.record;
+  const active = steering && activeSteering(steering, clocks.confirmedWallMs);
   const vitals = {
     // A brimful store that took over would depose the leader, and then fail to store its own vote.
     isStalled: stall.reason !== '' || stall.cannotOpenFiles || space.isBrimful,
     isFull,
+    isEvicted: evictionLeftMs(active, cluster.store.storeId) > 0,
     spareBytes: isFull ? 0 : space.spareBytes,
     syncs: syncer.recent,
     pdSilentMs: timestamps?.silentMs ?? 0,

@@ -18,6 +18,7 @@ import { hiddenRange } from '../../base/hidden-bounds.js';
 import { containsKey } from '../../base/key-range.js';
 import { wallMsOf } from '../../base/time/timestamp.js';
 import { viewWithoutKeys } from '../../cluster/pd/dashboard/hidden-keys.js';
+import { steeringFields } from '../../cluster/raftstore/cluster/steering-fields.js';
 import type { OpenedStore } from '../../cluster/raftstore/open-store.js';
 import type { Peer } from '../../cluster/raftstore/peer.js';
 import { WAITS_TO_BE_ADDED } from '../../cluster/raftstore/region/bootstrap-agreement.js';
@@ -306,5 +307,6 @@ function auditFieldsOf({ call, regionId }: Request): LogFields {
     history_ms: history.value,
     banned_stores: bannedStores.join(','),
     ...encryption,
+    ...steeringFields(call.merge.steering),
   };
 }

@@ -23,8 +23,11 @@ export interface NodeAccess {
   readonly close: () => void;
 }
 
-/** @throws as `readSecrets` and `openAuditFile`; NokvError NOKV_INVALID for an audit log without a secret */
-export function openNodeAccess(env: Env, files: AccessFiles): NodeAccess {
+/**
+ * `usualLog` receives the audit events if they have no file.
+ * @throws as `readSecrets` and `openAuditFile`; NokvError NOKV_INVALID for an audit log without a secret
+ */
+export function openNodeAccess(env: Env, files: AccessFiles, usualLog: Log = env.log): NodeAccess {
   const { secret: text, secretFile, auditFile } = files;
   const given = text === undefined ? [] : [text];
   const texts = secretFile === undefined ? given : readSecrets(secretFile);
@@ -33,7 +36,7 @@ export function openNodeAccess(env: Env, files: AccessFiles): NodeAccess {
       hint: 'Give --secret-file. A node without a secret does not know its callers',
     });
   }
-  const auditLog = auditFile === undefined ? env.log : openAuditFile(auditFile, env.log);
+  const auditLog = auditFile === undefined ? usualLog : openAuditFile(auditFile, env.log);
   const secret = texts.length === 0 ? undefined : new RotatingSecret(texts);
   if (secret === undefined || secretFile === undefined) {
     return { secret, auditLog, close: () => undefined };

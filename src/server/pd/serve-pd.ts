@@ -14,12 +14,13 @@ import { isLoopback } from '../../cluster/rpc/net/server.js';
 import { PD_REGION, pdStoreId } from '../../cluster/rpc/pd-region.js';
 import { hasMode } from '../../engine/files/mode-file.js';
 import type { MetricsServer, PageQuery, StatsSource } from '../../env/metrics/metrics-server.js';
-import { createNodeEnv, type LogOptions } from '../../env/node-env.js';
+import type { LogOptions } from '../../env/node-env.js';
 import { claimThreadPool } from '../../env/pooled-calls.js';
 import { type AdminOptions, ClusterAdmin } from '../../library/client/admin/cluster-admin.js';
 import { gateOf } from '../access/http-gate.js';
 import { type AccessFiles, openNodeAccess } from '../access/node-access.js';
 import { ownUserCheck } from '../access/own-user.js';
+import { SteeredLogs } from '../steered-log.js';
 import type { IntegrityOptions } from '../store/integrity-checks.js';
 import { healthOf, readinessOf, startEndpoint, warningsOf } from '../store/node-endpoint.js';
 import { type MonitorOptions, NodeMonitor } from '../store/node-monitor.js';
@@ -79,12 +80,13 @@ const POLL_MS = 100;
 /** @throws as startPdMember and startEndpoint; NokvError NOKV_INVALID, IoError */
 export async function servePd(options: ServePdOptions): Promise<ServedPd> {
   claimThreadPool();
-  const env = createNodeEnv({ logLevel: options.logLevel, raftDebugLog: options.raftDebugLog });
+  const logs = new SteeredLogs(options);
+  const env = logs.createEnv();
   const { clusterId, addresses, tickMs = DEFAULT_TIMES.tickMs } = options;
   const tls = tlsOf(env, options, addresses.get(options.member) ?? options.listen);
   const checkCaller = options.isOwnUserOnly === true ? await ownUserCheck(env) : undefined;
   const monitor = new NodeMonitor(env, options, tls.tls);
-  const { secret, auditLog, close: closeAccess } = openNodeAccess(env, options);
+  const { secret, auditLog, close: closeAccess } = openNodeAccess(env, options, logs.auditLog);
   const asAdmin = { env, sharedSecret: secret, tls: tls.peerTls };
   // A workdir that is initialized for a join can only wait to be added, so it stays empty until there is a PD to join.
   if (options.isJoining && !hasMode(env.fs, options.workdir)) {
@@ -103,6 +105,7 @@ export async function servePd(options: ServePdOptions): Promise<ServedPd> {
     times: { ...DEFAULT_TIMES, tickMs },
     localViews: monitor.view,
   });
+  logs.follow(member.cluster);
   let http: MetricsServer | undefined;
   monitor.start(member, {
     stats: () => ({ pd: member.service.figures() }),

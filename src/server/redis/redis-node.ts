@@ -94,6 +94,8 @@ export interface RedisNodeOptions {
   readonly amongFiles: boolean;
   /** Default 'warn'. */
   readonly logLevel?: LogLevel | undefined;
+  /** The log of the store in which the gateway runs. Default: standard error, at `logLevel`. */
+  readonly log?: Log | undefined;
 }
 
 export interface TlsFiles {
@@ -122,7 +124,7 @@ export async function startRedisNode(options: RedisNodeOptions): Promise<RedisNo
   eventFlagsOf(options);
   cacheOptionsOf(options.cache ?? {});
   checkSentinelOptions(options);
-  const env = createNodeEnv({ logLevel: options.logLevel ?? 'warn' });
+  const env = createNodeEnv({ logLevel: options.logLevel ?? 'warn', ...(options.log && { log: options.log }) });
   const tls = options.tls && materialOf(env, options.tls);
   const { auditLog } = options;
   const audit = typeof auditLog === 'string' ? openAuditFile(auditLog, env.log) : auditLog;

@@ -2,7 +2,7 @@
  * The process behind `nokv serve`: a store node on the real machine, with an optional HTTP endpoint and Redis gateway.
  */
 
-import type { CallerCheck, TlsMaterial } from '../../base/env.js';
+import type { CallerCheck, Log, TlsMaterial } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { type NodeTls, tlsOf } from '../../cluster/config/tls-files.js';
 import type { InitialRegion } from '../../cluster/raftstore/region/initial-regions.js';
@@ -12,7 +12,7 @@ import type { StoreAddress } from '../../cluster/rpc/messages/status.js';
 import type { HeldCredentials } from '../../env/metrics/http-access.js';
 import type { MetricsServer } from '../../env/metrics/metrics-server.js';
 import { clientsRoom } from '../../env/net/descriptor-budget.js';
-import { createNodeEnv, type LogOptions } from '../../env/node-env.js';
+import type { LogOptions } from '../../env/node-env.js';
 import { claimThreadPool } from '../../env/pooled-calls.js';
 import { loadOptions } from '../../library/embedded/open-workdir.js';
 import { gateOf } from '../access/http-gate.js';
@@ -20,6 +20,7 @@ import { type AccessFiles, type NodeAccess, openNodeAccess } from '../access/nod
 import { ownUserCheck } from '../access/own-user.js';
 import type { CacheFlags } from '../redis/cache-options.js';
 import type { RedisNode } from '../redis/redis-node.js';
+import { SteeredLogs } from '../steered-log.js';
 import type { IntegrityOptions } from './integrity-checks.js';
 import { healthOf, readinessOf, startEndpoint, warningsOf } from './node-endpoint.js';
 import { type MonitorOptions, NodeMonitor } from './node-monitor.js';
@@ -83,7 +84,8 @@ export interface ServedNode {
 /** @throws what startNode throws; NokvError NOKV_INVALID, IoError */
 export async function serve(options: ServeOptions): Promise<ServedNode> {
   claimThreadPool();
-  const env = createNodeEnv({ logLevel: options.logLevel, raftDebugLog: options.raftDebugLog });
+  const logs = new SteeredLogs(options);
+  const env = logs.createEnv();
   const { tickMs = DEFAULT_TIMES.tickMs } = options;
   const engine = options.optionsFile === undefined ? {} : await loadOptions(options.optionsFile);
   const own = options.stores.find(({ storeId }) => storeId === options.storeId);
@@ -91,7 +93,7 @@ export async function serve(options: ServeOptions): Promise<ServedNode> {
   checkRedisTls(options.redis, tls.tls);
   const checkCaller = options.isOwnUserOnly === true ? await ownUserCheck(env) : undefined;
   const monitor = new NodeMonitor(env, options, tls.tls);
-  const access = openNodeAccess(env, options);
+  const access = openNodeAccess(env, options, logs.auditLog);
   const node = await startNode(env, {
     ...options,
     ...tls,
@@ -104,6 +106,7 @@ export async function serve(options: ServeOptions): Promise<ServedNode> {
     clientsRoom: roomOf(options),
     localViews: monitor.view,
   });
+  logs.follow(node.cluster);
   let metrics: MetricsServer | undefined;
   let redis: RedisNode | undefined;
   monitor.start(node, { stats: () => redis?.gatewayStats() ?? {} });
@@ -129,7 +132,7 @@ export async function serve(options: ServeOptions): Promise<ServedNode> {
       gate: gateOf(node, access.secret, 'store'),
     };
     metrics = await startEndpoint(source, options.metrics, options.allowEverybody, tls.tls);
-    redis = await startRedis(options, node, access, tls.tls, checkCaller);
+    redis = await startRedis(options, node, access, tls.tls, checkCaller, logs.logWithDefault('warn'));
     return {
       address: node.server.address,
       metricsUrl: metrics?.url,
@@ -191,6 +194,7 @@ async function startRedis(
   access: NodeAccess,
   tls: NodeTls | undefined,
   checkCaller: CallerCheck | undefined,
+  log: Log,
 ): Promise<RedisNode | undefined> {
   const { redis, storeId, stores, secret, secretFile, certFile, keyFile, caFile } = options;
   if (redis === undefined) return undefined;
@@ -231,6 +235,6 @@ async function startRedis(
     scriptMsMax: 400,
     nokvVersion: redis.nokvVersion,
     amongFiles: false,
-    logLevel: options.logLevel,
+    log,
   });
 }

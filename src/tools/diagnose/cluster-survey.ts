@@ -13,6 +13,7 @@ import { pdStoreId } from '../../cluster/rpc/pd-region.js';
 import { reserveFor } from '../../engine/write/reserve.js';
 import {
   answeredNodes,
+  medianWallMs,
   type ObservedRegion,
   observedRegions,
   type Statuses,
@@ -90,6 +91,7 @@ export function clusterSurvey(
       .filter(({ isEncrypted }) => isEncrypted !== true)
       .map(({ storeId }) => nodeNameOf(storeId)),
     missingVotes: missingVotes(controlPlaneMembers),
+    steering: report?.steering,
     clocks: clockSurvey(statuses),
     blockedMoves: operators
       .filter(({ state }) => state === 'refused')
@@ -219,7 +221,7 @@ function clockSurvey(statuses: Statuses): ClockSurvey {
   const clocks = [...statuses.values()].flatMap((status) =>
     status?.clock === undefined ? [] : [{ id: status.storeId, ...status.clock }],
   );
-  const wallMs = median(clocks.map((clock) => clock.wallMs));
+  const wallMs = medianWallMs(statuses) ?? 0;
   const timed = clocks.filter(({ timeMs }) => timeMs > 0);
   const leadMs = median(timed.map(({ timeMs, offsetMs }) => timeMs - offsetMs - wallMs));
   return {

@@ -10,11 +10,12 @@ import type { ClusterRecord } from '../../cluster/rpc/messages/cluster-record.js
 import type { ControlPlaneMember, ReportedStore } from '../../cluster/rpc/messages/pd.js';
 import { laterRestore, NO_RESTORE, restoreText } from '../../cluster/rpc/messages/restore-state.js';
 import type { NodeStatus } from '../../cluster/rpc/messages/status.js';
+import { activeSteering, logLevelOf, mergeSteering, snapshotRateOf } from '../../cluster/rpc/messages/steering.js';
 import { PD_REGION } from '../../cluster/rpc/pd-region.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import { PublishedAddresses } from '../../library/client/admin/admin-session.js';
 import { type AdminOptions, ClusterAdmin } from '../../library/client/admin/cluster-admin.js';
-import { answeredNodes, type Statuses } from '../../library/client/admin/cluster-status.js';
+import { answeredNodes, medianWallMs, type Statuses } from '../../library/client/admin/cluster-status.js';
 import { LIST_STORES } from '../../library/client/admin/stores.js';
 import { type ClusterFlags, credentialsOf, seedAddressesOf } from '../../library/client/connect-to.js';
 import { awaitHealth, NO_ANSWER } from './cluster-health.js';
@@ -119,7 +120,14 @@ export class ClusterSurveyor {
       isRecovered: records.some(({ bannedStores }) => bannedStores.length > 0),
     });
     const restore = records.map((record) => record.restore).reduce(laterRestore, NO_RESTORE);
-    return { ...survey, restore: restore.value === 0 ? undefined : restoreText(restore) };
+    // The stores keep their leaders away even if PD is down, or the cluster has none.
+    const steering = records.map((record) => record.steering).reduce(mergeSteering, undefined);
+    return {
+      ...survey,
+      restore: restore.value === 0 ? undefined : restoreText(restore),
+      steering: activeSteering(steering, medianWallMs(statuses) ?? clock.nowMs()),
+      liveSettings: { snapshotRate: snapshotRateOf(steering), logLevel: logLevelOf(steering) },
+    };
   }
 
   /**

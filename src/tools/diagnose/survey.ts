@@ -2,8 +2,10 @@
  * The input of `nokv doctor` and `nokv top`, as plain data. Collecting these facts is separate from evaluating them.
  */
 
+import type { LogLevel } from '../../base/env.js';
 import type { AlarmText } from '../../cluster/rpc/messages/alarm-text.js';
 import type { ControlPlaneMember } from '../../cluster/rpc/messages/pd.js';
+import type { ActiveSteering } from '../../cluster/rpc/messages/steering.js';
 import type { Finding } from '../../engine/corruption/findings.js';
 
 export interface DiskSurvey {
@@ -138,6 +140,10 @@ export interface ClusterSurvey {
   readonly missingVotes: readonly string[];
   /** Descriptions of the moves that PD needs to make but cannot. */
   readonly blockedMoves: readonly string[];
+  /** The pause of balancing and the leader evictions. Absent if there are none. */
+  readonly steering?: ActiveSteering | undefined;
+  /** The settings of the cluster that override the flags of its nodes. Absent if the survey did not ask. */
+  readonly liveSettings?: { readonly snapshotRate: number | undefined; readonly logLevel: LogLevel | undefined };
   readonly clocks: ClockSurvey;
   /** The alarms of the stores and PD members that answer. */
   readonly alarms: readonly AlarmText[];

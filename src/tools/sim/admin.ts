@@ -9,6 +9,7 @@ import { PD_REGION, pdStoreId } from '../../cluster/rpc/pd-region.js';
 import { ClusterAdmin } from '../../library/client/admin/cluster-admin.js';
 import { ClusterStatus } from '../../library/client/admin/cluster-status.js';
 import type { CompactOptions } from '../../library/client/admin/compact.js';
+import type { SteeringChange } from '../../library/client/admin/steer.js';
 import type { MembershipWatch } from './check/membership-watch.js';
 import { type ClusterHealth, healthOf, type SimMember } from './check/redundancy.js';
 import { Violation } from './violation.js';
@@ -92,6 +93,10 @@ export class SimAdmin {
 
   async compact(options: CompactOptions): Promise<void> {
     await this.#admin.compact(options);
+  }
+
+  async steer(change: SteeringChange): Promise<void> {
+    await this.#admin.steer(change);
   }
 
   async health(): Promise<ClusterHealth | undefined> {

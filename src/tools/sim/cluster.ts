@@ -6,6 +6,7 @@
 import { AssertionError } from '../../base/assert.js';
 import type { Env, LogFields, SharedSecret } from '../../base/env.js';
 import { CorruptionError, NokvError } from '../../base/errors.js';
+import type { Peer } from '../../cluster/raftstore/peer.js';
 import type { InitialRegion } from '../../cluster/raftstore/region/initial-regions.js';
 import type { Regions } from '../../cluster/raftstore/regions.js';
 import { addressOf } from '../../cluster/rpc/address.js';
@@ -348,6 +349,11 @@ export class Cluster {
     this.#replicas.delete(store);
     const watched = this.watch?.watchStore(env, start, isRestored) ?? env;
     return runStore(watched, start, ({ regions }) => void this.#replicas.set(store, regions));
+  }
+
+  /** The peers of a store's latest process. */
+  peersOf(store: Store): Peer[] {
+    return [...(this.#replicas.get(store)?.peers.values() ?? [])];
   }
 
   /** Makes the replicas of a store the witnesses of a client's reads, as if the client ran in that store's process. */

@@ -91,6 +91,8 @@ export class Counts {
   flippedBytes = 0;
   /** Stores that `nokv compact --cluster` has compacted to the end. */
   compactedStores = 0;
+  /** Commands that steered a cluster during its storm, and steering drills. */
+  steerings = 0;
   /** The reads of all stores failed for a while. */
   readOutages = 0;
   /** Faults of PD or of the links to it. */

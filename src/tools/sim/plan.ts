@@ -37,6 +37,7 @@ export const FAULT_KINDS = [
   'image', // Stores come back from older images of their disks, or with empty disks. Not together with `members`.
   'corrupt', // Bytes flip in the tables and value-log segments of one store. Not with an operator or a lost disk.
   'compact', // Operators run `nokv compact --cluster`, sometimes two at once, and interrupt it.
+  'steer', // An administrator evicts leaders and pauses balancing, during the storm or in a drill (faults/steering.ts).
 ] as const;
 export type FaultKind = (typeof FAULT_KINDS)[number];
 /** The faults that are aimed at commits in flight. */
@@ -55,6 +56,7 @@ const CLIENT_KINDS = [
   'image',
   'corrupt',
   'compact',
+  'steer',
 ] as const;
 /** The faults that strike at random times. The other kinds are aimed, or choose what a seed runs. */
 export type StrikeKind = Exclude<FaultKind, 'members' | 'migrate' | (typeof CLIENT_KINDS)[number]>;
@@ -125,7 +127,7 @@ interface ClusterPlan {
  * The percentage of seeds that enable each fault kind. If the user selected only a few kinds, all of them are enabled.
  */
 const KIND_PERCENT = 60;
-const FEW_KINDS = 3;
+export const FEW_KINDS = 3;
 /** The maximum number of initial regions. */
 const REGIONS_MAX = 8;
 const LOSS_MAX = 10;

@@ -122,6 +122,7 @@ export const COUNT_OF_KIND: Readonly<Record<FaultKind, keyof Counts>> = {
   image: 'oldImages',
   corrupt: 'flippedBytes',
   compact: 'compactedStores',
+  steer: 'steerings',
 };
 
 /** Returns the coverage gaps of a run. */

@@ -45,6 +45,8 @@ export type Guarantee =
   | 'restored-whole'
   /** No membership change costs a region its majority, or replicas or hosts that the operator did not give up. */
   | 'safe-changes'
+  /** An eviction and a pause hold until they end, whichever member leads PD, and they stop no repair. */
+  | 'steered'
   /** A replica has the region's data by the time its addition is reported as complete. */
   | 'copy-first'
   /**

@@ -1,6 +1,6 @@
 /** Tests `nokv stores` and `nokv pd operators` on a cluster of three stores with PD. */
 
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
 import type { Topology } from '../../../src/cluster/config/topology.js';
@@ -71,4 +71,29 @@ it('drains a store, reports what blocks the drain, and cancels it', () => {
   );
   const back = run('stores', 'drain', '3', '--undo', '--json');
   expect(dataOf(back)).toMatchObject({ id: 3, state: 'up' });
+});
+
+it('evicts leaders and pauses balancing, shows both, and ends them', async () => {
+  expect(run('stores', 'drain', '2', '--leaders', '1h').stdout).toBe('leaders are kept off store 2 for 1 h 0 m\n');
+  expect(run('pd', 'operators', '--pause', '2h').stdout).toBe('balancing is paused for 2 h 0 m; repairs go on\n');
+  for (const command of [['stores'], ['pd', 'operators'], ['cluster', 'info']]) {
+    expect(run(...command).stdout).toMatch(/balancing is paused for another .*\n.*kept off store 2 for another/);
+  }
+  await expect.poll(() => dataOf(run('stores', '--json')).stores[1], { timeout: 60_000 }).toMatchObject({ leaders: 0 });
+  expect(run('stores', 'drain', '2', '--undo').stdout).toContain('store 2 takes leaders again');
+  expect(run('pd', 'operators', '--pause', '0')).toMatchObject({ status: 0 });
+  expect(dataOf(run('stores', '--json'))).toMatchObject({ pause_left_ms: 0, leader_evictions: [] });
+});
+
+it('changes the log level of running nodes, and returns to their flags', () => {
+  const set = (setting: string): Run => run('cluster', 'info', '--set', setting);
+  for (const wrong of ['log-level=loud', 'snapshot-rate=1KiB', 'history=1h']) expect(set(wrong).status).toBe(2);
+  expect(set('log-level=error').stdout).toMatch(/^log level +error$/m);
+  expect(set('snapshot-rate=3MiB').stdout).toMatch(/^snapshots +3.00? MiB\/s per store$/m);
+  expect(set('snapshot-rate=default').status).toBe(0);
+  expect(set('log-level=default').stdout).toMatch(/^log level +the --log-level of each node$/m);
+  // Each node logs a change of its record at the level info, before it answers the command.
+  const logs = globSync(join(home, '*', 'log')).map((file) => readFileSync(file, 'utf8'));
+  expect(logs.filter((log) => log.includes('"log_level":"default"'))).toHaveLength(4);
+  expect(logs.join()).not.toContain('"log_level":"error"');
 });

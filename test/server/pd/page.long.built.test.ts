@@ -281,6 +281,19 @@ describe.runIf(has('Chromium', executablePath !== undefined))('the page in a bro
     }
   });
 
+  it('shows an eviction of leaders and a pause of balancing', async () => {
+    const registry = new Registry([], 0);
+    applyReport(registry, statusOf(1, [regionOf(1, '', '')]), 0);
+    const stores = reportStores(registry, new Set(), DAY_MS, 0);
+    const steering = { pauseLeftMs: 30_000, evictions: [{ storeId: 1, leftMs: 20_000 }] };
+    const view = clusterView('c', registry, { stores, operators: [], steering }, 0);
+    await using fresh = await freshPage();
+    await fresh.route('**/api/cluster', (route) => route.fulfill({ json: view }));
+    await fresh.goto((http as MetricsServer).url);
+    expect(await fresh.locator('#stores tbody tr').innerText()).toContain('up, leaders kept off for 20 s');
+    expect(await fresh.locator('#operators li').innerText()).toBe('paused balancing for another 30 s; repairs go on');
+  });
+
   it('lists the alarms of stores and PD members, with the command that helps', async () => {
     await expect.poll(() => page.locator('#alarms li').count()).toBe(2);
     expect(await textOf('#alarms li')).toMatch(/^duplicate-store PD member 1 .*10\.9\.9\.9/);

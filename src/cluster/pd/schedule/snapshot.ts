@@ -29,7 +29,10 @@ export interface StoreInfo {
   readonly isReporting: boolean;
   /** True if an operator is draining the store. */
   readonly isDrained: boolean;
-  /** True if the store hands its leaderships away, because its disk or its connection to PD has a fault. */
+  /**
+   * True if the store hands its leaderships away, because its disk or its connection to PD has a fault, or because an
+   * administrator keeps leaders off it.
+   */
   readonly isUnfit?: boolean | undefined;
   /**
    * True if the regions that this store leads may be far larger than it reports, because it has yet to sample some

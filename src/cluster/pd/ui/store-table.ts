@@ -9,14 +9,18 @@ const NUMBERS = ['Replicas', 'Leaders', 'Free'];
 /** The most operators that the page lists. */
 const OPERATORS_MAX = 8;
 
-export function showStores({ stores, operators, snapshotLines }: ClusterView): void {
+export function showStores({ stores, operators, snapshotLines, steering }: ClusterView): void {
   const head = element('tr', '', ...COLUMNS.map((name) => element('th', NUMBERS.includes(name) ? 'number' : '', name)));
   const largest = Math.max(1, ...stores.map(({ bytes }) => bytes));
-  const rows = stores.map((store) => rowOf(store, largest));
+  const evicted = new Map(steering?.evictions.map(({ storeId, leftMs }) => [storeId, leftMs]));
+  const rows = stores.map((store) => rowOf(store, largest, evicted.get(store.storeId)));
   const parts = [element('thead', '', head), element('tbody', '', ...rows)];
   byId('stores', HTMLTableElement).replaceChildren(...parts);
-  byId('work', HTMLElement).hidden = operators.length + snapshotLines.length === 0;
+  const pauseLeftMs = steering?.pauseLeftMs ?? 0;
+  byId('work', HTMLElement).hidden = operators.length + snapshotLines.length === 0 && pauseLeftMs === 0;
+  const pause = ` balancing for another ${durationText(pauseLeftMs)}; repairs go on`;
   const shown = [
+    ...(pauseLeftMs === 0 ? [] : [element('li', '', element('b', 'warn-text', 'paused'), pause)]),
     ...snapshotLines.map((line) => element('li', '', element('b', '', 'copy'), ` ${line}`)),
     ...operators.slice(0, OPERATORS_MAX).map(lineOf),
   ];
@@ -27,12 +31,13 @@ export function showStores({ stores, operators, snapshotLines }: ClusterView): v
   byId('operators', HTMLElement).replaceChildren(...shown);
 }
 
-function rowOf(store: ReportedStore, largest: number): HTMLTableRowElement {
+function rowOf(store: ReportedStore, largest: number, evictedMs?: number): HTMLTableRowElement {
   const { storeId, address, host, state, replicas, leaders, bytes, freeBytes, silentMs } = store;
   const isUp = state === 'up';
   const since = isUp ? '' : ` for ${durationText(silentMs)}`;
   const isSilent = state === 'silent' || state === 'dead';
   const color = isUp ? 'good' : isSilent ? 'bad-text' : 'warn-text';
+  const eviction = evictedMs === undefined ? '' : `, leaders kept off for ${durationText(evictedMs)}`;
   const size = sizeText(bytes);
   return element(
     'tr',
@@ -40,7 +45,7 @@ function rowOf(store: ReportedStore, largest: number): HTMLTableRowElement {
     element('td', '', String(storeId)),
     element('td', '', address),
     element('td', '', host),
-    element('td', color, isSilent ? `${state}${since}` : state),
+    element('td', color, isSilent ? `${state}${since}` : `${state}${eviction}`),
     element('td', 'number', countText(replicas)),
     element('td', 'number', countText(leaders)),
     element('td', '', meter(bytes / largest, size), size),

@@ -136,7 +136,9 @@ export class ConfChanges {
     const status = leader.node.status();
     if (status.leadTransferee !== 0 || this.#stepping.has(leader)) return;
     if (leader.region.appliedTerm !== leader.term) return;
-    const next = repair ?? nextChangeOf(leader.region, status, book, (id) => activity.isSilent(leader, id));
+    const isSilent = (id: number): boolean => activity.isSilent(leader, id);
+    const isEvicted = (id: number): boolean => this.#host.regions.fitness.isEvicted(leader.storeOf(id));
+    const next = repair ?? nextChangeOf(leader.region, status, book, isSilent, isEvicted);
     if (typeof next === 'object') void this.#step(leader, next);
     else if (next !== undefined) leader.callRaft(() => leader.node.transferLeader(next));
   }
@@ -282,6 +284,7 @@ function nextChangeOf(
   status: Status,
   known: KnownStores,
   isSilent: (peerId: number) => boolean,
+  isEvicted: (peerId: number) => boolean,
 ): PlannedChange | number | undefined {
   const { confState, leaving, peerId, stores } = region;
   const { voters, learners, votersOutgoing } = confState;
@@ -306,7 +309,9 @@ function nextChangeOf(
   }
   const [before, next] = pair;
   if (before !== peerId) return step(next, before);
-  const successor = current.find((id) => id !== peerId && voters.includes(id));
+  const others = current.filter((id) => id !== peerId && voters.includes(id));
+  // If all other voters are evicted, the new replica becomes a voter first, and can then take over.
+  const successor = others.find((id) => !isEvicted(id)) ?? (learners.includes(next) ? undefined : others[0]);
   return successor ?? (learners.includes(next) ? step(next, 0) : undefined);
 }
 

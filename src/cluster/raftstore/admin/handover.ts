@@ -9,7 +9,7 @@
 
 import type { Env } from '../../../base/env.js';
 import type { Fitness } from '../fitness/fitness.js';
-import { describeHandicap } from '../fitness/handicaps.js';
+import { describeHandicap, rankOf } from '../fitness/handicaps.js';
 import type { FollowerActivity } from '../inspect/follower-activity.js';
 import type { Peer, RaftTimes } from '../peer.js';
 
@@ -97,14 +97,14 @@ export class Handover {
     if (fitter.length === 0) return undefined;
     const { progress, leadTransferee } = leader.node.status();
     if (leadTransferee !== 0) return undefined;
-    const handicapOf = (id: number): number => fitness.handicapOf(leader.storeOf(id), leader.regionId) ?? 0;
+    const rankOfPeer = (id: number): number => rankOf(fitness.handicapOf(leader.storeOf(id), leader.regionId) ?? 0);
     const matchMin = Math.max(1, leader.log.offset, leader.log.hardState.commit - LAG_ENTRIES_MAX);
     const [best] = progress.all
       .filter(({ id, match }) => fitter.includes(id) && match >= matchMin)
       .sort(
         (a, b) =>
           Number(a.id === previous) - Number(b.id === previous) ||
-          handicapOf(a.id) - handicapOf(b.id) ||
+          rankOfPeer(a.id) - rankOfPeer(b.id) ||
           b.match - a.match,
       );
     return best?.id;

@@ -14,7 +14,7 @@
 import type { Clock } from '../../../base/env.js';
 import { Poller } from '../../../base/time/poll.js';
 import type { Fitness } from '../fitness/fitness.js';
-import { describeHandicap } from '../fitness/handicaps.js';
+import { describeHandicap, rankOf } from '../fitness/handicaps.js';
 import type { Peer, RaftTimes } from '../peer.js';
 import { refused, type Reply } from '../responses.js';
 
@@ -34,7 +34,7 @@ export function transferLeader(leader: Peer, storeId: number, fitness: Fitness):
   }
   const handicap = fitness.handicapOf(storeId, leader.regionId) ?? 0;
   const own = fitness.ownHandicap(leader.regionId);
-  if (handicap > own) {
+  if (rankOf(handicap) > rankOf(own)) {
     const message = `Cannot transfer the leadership: store ${storeId} ${describeHandicap(handicap & ~own, leader.regionId)}`;
     return refused('NOKV_BUSY', message, {
       hint: 'Check the store with: nokv doctor --cluster',

@@ -26,6 +26,7 @@ import type { StoreRow } from '../region/store-rows.js';
 import { CatalogCopy } from './catalog-copy.js';
 import { recordPut, storePut } from './initial-metadata.js';
 import { decodeRecordRow, RECORD_KEY, type RecordRow } from './record-row.js';
+import { steeringFields } from './steering-fields.js';
 
 export class ClusterState {
   /** The users and roles. */
@@ -120,7 +121,13 @@ export class ClusterState {
       await this.#keepRow({ record, proposal: record.identity === 0 ? this.proposal : 0 });
       const { identity, version, isolation } = record;
       const encryption = record.encryption && { encryption: encryptionRuleOf(record) };
-      const fields = { identity: identityText(identity), version, isolation, ...encryption };
+      const fields = {
+        identity: identityText(identity),
+        version,
+        isolation,
+        ...encryption,
+        ...steeringFields(record.steering),
+      };
       if (identity !== 0) this.#log.write('info', 'cluster record changed', fields);
       this.onChange?.();
     });

@@ -7,7 +7,7 @@ import type { Clock } from '../../../base/env.js';
 import { type FitnessMessage, UNFIT_REGIONS_MAX } from '../../rpc/messages/peer.js';
 import type { Transport } from '../../rpc/services.js';
 import type { Alarms } from '../status/alarms.js';
-import { BAD_REPLICA, FULL_DISK, LESSER_FAULTS, NO_PD, SLOW_DISK, STALLED } from './handicaps.js';
+import { BAD_REPLICA, EVICTED, FULL_DISK, LESSER_FAULTS, NO_PD, rankOf, SLOW_DISK, STALLED } from './handicaps.js';
 import type { SyncSummary } from './recent-syncs.js';
 
 const SEND_MS = 1_000;
@@ -45,6 +45,8 @@ export interface FitnessHost {
 export interface Vitals {
   readonly isStalled: boolean;
   readonly isFull: boolean;
+  /** True while an administrator keeps leaders off the store. */
+  readonly isEvicted: boolean;
   /** The bytes that the disk can take before the store counts as full. Infinity if there is plenty of space. */
   readonly spareBytes: number;
   readonly syncs: SyncSummary;
@@ -107,6 +109,11 @@ export class Fitness {
     return ((this.handicapOf(storeId, regionId) ?? 0) & BAD_REPLICA) !== 0;
   }
 
+  /** True if another store has recently reported that an administrator keeps leaders off it. */
+  isEvicted(storeId: number): boolean {
+    return ((this.#recentReport(storeId)?.handicap ?? 0) & EVICTED) !== 0;
+  }
+
   /** The spare disk space that another store has reported, or undefined if it has not reported recently. */
   spareBytesOf(storeId: number): number | undefined {
     return this.#recentReport(storeId)?.spareBytes;
@@ -117,8 +124,8 @@ export class Fitness {
     const { clock } = this.#host;
     const own = this.ownHandicap(regionId);
     const other = this.handicapOf(storeId, regionId);
-    if (other === undefined || other >= own) return false;
-    if ((own ^ other) > LESSER_FAULTS) return clock.monotonicMs() - this.#sinceMs >= GRAVE_SETTLE_MS;
+    if (other === undefined || rankOf(other) >= rankOf(own)) return false;
+    if (((own ^ other) & ~LESSER_FAULTS) !== 0) return clock.monotonicMs() - this.#sinceMs >= GRAVE_SETTLE_MS;
     const changedMs = Math.max(this.#sinceMs, (this.#reports.get(storeId) as Report).sinceMs);
     return clock.monotonicMs() - changedMs >= SETTLE_MS;
   }
@@ -145,7 +152,8 @@ export class Fitness {
       alarms.clear('pd-unreachable');
     }
     const grave = (vitals.isStalled ? STALLED : 0) | (vitals.isFull ? FULL_DISK : 0);
-    const handicap = grave | (lacksPd || this.isCutOff() ? NO_PD : 0) | (isSlow ? SLOW_DISK : 0);
+    const lesser = (lacksPd || this.isCutOff() ? NO_PD : 0) | (isSlow ? SLOW_DISK : 0);
+    const handicap = grave | lesser | (vitals.isEvicted ? EVICTED : 0);
     const isChanged = handicap !== this.#handicap;
     if (isChanged) [this.#handicap, this.#sinceMs] = [handicap, nowMs];
     if (isChanged || vitals.spareBytes !== this.#sentSpareBytes || nowMs >= this.#nextSendMs) {

@@ -1,7 +1,7 @@
 /**
  * The faults that make a replica unfit to lead. A replica's handicap is the sum of its faults, and 0 if it is fit. Each
- * fault outweighs all lesser ones together, so the replica with the lower number is the better leader. The numbers are
- * part of the wire protocol.
+ * fault outweighs all lesser ones together, and the replica with the lower `rankOf` is the better leader. The numbers
+ * are part of the wire protocol.
  */
 
 import { PD_REGION } from '../../rpc/pd-region.js';
@@ -19,12 +19,23 @@ export const FULL_DISK = 4;
 export const BAD_REPLICA = 8;
 /** The store cannot write its Raft log, apply entries, or open the files that reads need. */
 export const STALLED = 16;
+/** An administrator keeps leaders off the store (rpc/messages/steering.ts). */
+export const EVICTED = 32;
+
+/**
+ * Orders the handicaps. An eviction ranks between a slow disk and the other faults: a leader with a slow disk still
+ * serves all requests, whereas the evicted store has to lead in place of a store that cannot.
+ */
+export function rankOf(handicap: number): number {
+  const graver = handicap & ~(SLOW_DISK | EVICTED);
+  return 2 * graver + (handicap & EVICTED ? 2 : 0) + (handicap & SLOW_DISK);
+}
 
 /**
  * The lesser faults can strike all stores at once, and each store notices them at a different time. A difference in
  * these faults counts only when it has lasted for a while.
  */
-export const LESSER_FAULTS = SLOW_DISK | NO_PD;
+export const LESSER_FAULTS = SLOW_DISK | EVICTED | NO_PD;
 
 export const DISK_FAULTS = SLOW_DISK | FULL_DISK | STALLED;
 
@@ -33,6 +44,7 @@ const DESCRIPTIONS: readonly (readonly [number, string])[] = [
   [BAD_REPLICA, 'has a corrupt replica'],
   [FULL_DISK, 'has a full disk'],
   [NO_PD, 'cannot reach PD'],
+  [EVICTED, 'is kept free of leaders by an administrator'],
   [SLOW_DISK, 'has a slow disk'],
 ];
 

@@ -27,6 +27,7 @@ import type { RegionExport } from '../../../engine/region/region-export.js';
 import { Snapshot } from '../../../raft/core/index.js';
 import type { SnapshotChunk, ChunkState, SnapshotPull } from '../../rpc/messages/peer.js';
 import type { SnapshotStatus } from '../../rpc/messages/status.js';
+import { snapshotRateOf } from '../../rpc/messages/steering.js';
 import type { Transport } from '../../rpc/services.js';
 import type { Peer, RaftTimes } from '../peer.js';
 import type { RegionMeta } from '../region/metadata.js';
@@ -72,7 +73,7 @@ interface Offer {
 }
 
 export interface SnapshotSenderHost {
-  readonly regions: Pick<Regions, 'floor' | 'gcSafePointOf' | 'logShare' | 'schedule' | 'space' | 'store'>;
+  readonly regions: Pick<Regions, 'cluster' | 'floor' | 'gcSafePointOf' | 'logShare' | 'schedule' | 'space' | 'store'>;
   readonly options: { readonly times: RaftTimes; readonly snapshotRate?: number | undefined };
   readonly env: Pick<Env, 'clock' | 'fs' | 'log' | 'random'>;
   readonly db: ClusterDb;
@@ -276,7 +277,8 @@ export class SnapshotSender {
     if (this.#yieldTicks > 0) this.#yieldTicks--;
     this.#failures.tick();
     if (this.#offer !== undefined) this.#tickOffer(this.#offer);
-    const { snapshotRate = SNAPSHOT_RATE, times } = this.#host.options;
+    const { snapshotRate: ownRate = SNAPSHOT_RATE, times } = this.#host.options;
+    const snapshotRate = snapshotRateOf(this.#host.regions.cluster.record.steering) ?? ownRate;
     this.#allowedBytes = Math.min(0, this.#allowedBytes) + (snapshotRate * times.tickMs) / 1000;
     this.#answerPulls();
     this.#promptNext();

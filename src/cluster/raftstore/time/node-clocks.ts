@@ -69,6 +69,12 @@ export class NodeClocks {
     return [...new Set([this.#storeId, ...this.#readings.keys()])];
   }
 
+  /** The wall time that a majority of the known clocks has reached. It does not include the offset of the cluster. */
+  get confirmedWallMs(): number {
+    const ownMs = this.#clock.nowMs();
+    return this.#confirm(this.knownStores, ownMs, this.#clock.monotonicMs()) ?? ownMs;
+  }
+
   /**
    * Returns a source of the cluster time as a group of nodes confirms it. Its `nowMs` is 0 while too few of their
    * clocks are known. `group` returns their store ids, without duplicates.

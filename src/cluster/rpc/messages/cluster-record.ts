@@ -11,6 +11,8 @@ import { hasFeature, VERSIONS } from '../../../base/features.js';
 import type { FieldReader } from './field-reader.js';
 import { ENCRYPTION_RULES } from './key-rule.js';
 import { laterRestore, NO_RESTORE, RESTORE_STATE, type RestoreState } from './restore-state.js';
+import { laterSetting, REVISION, REVISION_MAX, type Setting, SETTING, UNSET } from './setting.js';
+import { mergeSteering, STEERING, type Steering } from './steering.js';
 import { positionalField, Trailer } from './trailer.js';
 
 /**
@@ -24,16 +26,6 @@ export type DefaultIsolation = (typeof ISOLATIONS)[number];
 
 /** The most stores that a cluster can ban. The record must fit into a frame of the handshake. */
 export const BANNED_STORES_MAX = 256;
-
-/**
- * A number that operators change. The copy with the higher revision wins, and at the same revision the higher value.
- */
-export interface Setting {
-  readonly value: number;
-  readonly revision: number;
-}
-
-const UNSET: Setting = { value: 0, revision: 0 };
 
 export interface ClusterRecord {
   /** A random number that never changes once it is set. 0 means that the node does not know it yet. */
@@ -53,6 +45,8 @@ export interface ClusterRecord {
   readonly bannedStores: readonly number[];
   /** The index of the encryption rule (key-rule.ts). It is absent until a rule is set. */
   readonly encryption?: Setting;
+  /** Absent until an administrator first steers the cluster. */
+  readonly steering?: Steering;
 }
 
 /**
@@ -130,6 +124,7 @@ export function mergeRecords(own: ClusterRecord, other: ClusterRecord): ClusterR
     other.revision - own.revision || ISOLATIONS.indexOf(other.isolation) - ISOLATIONS.indexOf(own.isolation);
   const { isolation, revision } = order > 0 ? other : own;
   const encryption = laterSetting(own.encryption ?? UNSET, other.encryption ?? UNSET);
+  const steering = mergeSteering(own.steering, other.steering);
   const merged: ClusterRecord = {
     identity,
     version,
@@ -140,13 +135,10 @@ export function mergeRecords(own: ClusterRecord, other: ClusterRecord): ClusterR
     restore: laterRestore(own.restore, other.restore),
     bannedStores: unionOf(own.bannedStores, other.bannedStores),
     ...(encryption !== UNSET && { encryption }),
+    ...(steering !== undefined && { steering }),
   };
   const fields = Object.keys(merged) as (keyof ClusterRecord)[];
   return fields.every((field) => merged[field] === own[field]) ? own : merged;
-}
-
-function laterSetting(own: Setting, other: Setting): Setting {
-  return (other.revision - own.revision || other.value - own.value) > 0 ? other : own;
 }
 
 /** Returns `own` itself if `other` adds nothing. */
@@ -242,13 +234,7 @@ export interface RecordResult {
   readonly nokvVersion: string;
 }
 
-/** Each setting can be changed this many times. */
-const REVISION_MAX = 2 ** 32;
-
-const REVISION = checked(int, (revision) => revision <= REVISION_MAX);
-const SETTING = struct<Setting>({ value: int, revision: REVISION });
-
-/** The encoding of a record, in a message or a row. The encryption rule follows separately, in a trailer. */
+/** The encoding of a record, in a message or a row. The encryption rule and the steering follow in a trailer. */
 export const CLUSTER_RECORD = struct<ClusterRecord>({
   identity: int,
   version: checked(int, (version) => version >= FIRST_VERSION),
@@ -263,8 +249,8 @@ export const CLUSTER_RECORD = struct<ClusterRecord>({
 export const ENCRYPTION = checked(SETTING, ({ value }) => value < ENCRYPTION_RULES.length);
 
 /** Ends each message that has a record. */
-export const RECORD_TRAILER = new Trailer<Pick<ClusterRecord, 'encryption'>>(
-  { encryption: [1, ENCRYPTION] },
+export const RECORD_TRAILER = new Trailer<Pick<ClusterRecord, 'encryption' | 'steering'>>(
+  { encryption: [1, ENCRYPTION], steering: [8, STEERING] },
   positionalField('encryption', ENCRYPTION),
 );
 
@@ -272,5 +258,6 @@ export const RECORD_TRAILER = new Trailer<Pick<ClusterRecord, 'encryption'>>(
 export function withRecordTrailer(record: ClusterRecord, reader: FieldReader): ClusterRecord {
   const whole = RECORD_TRAILER.read(reader, record);
   if (whole.encryption !== undefined && !hasFeature('cluster', record.version, 'encryptionRule')) reader.ok = false;
+  if (whole.steering !== undefined && !hasFeature('cluster', record.version, 'steering')) reader.ok = false;
   return whole;
 }

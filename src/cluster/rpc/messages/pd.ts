@@ -4,6 +4,7 @@
  */
 
 import type { NodeStatus, ReportedStatus, SnapshotStatus } from './status.js';
+import type { ActiveSteering } from './steering.js';
 
 /** The most timestamps that a client requests in one call. A user who may not write all keys cannot request more. */
 export const TIMESTAMP_BATCH_MAX = 256;
@@ -110,6 +111,8 @@ export interface StoresReport {
   readonly operators: readonly ReportedOperator[];
   /** The Raft snapshots in the recent reports of the stores. */
   readonly snapshots?: readonly SnapshotStatus[] | undefined;
+  /** The pause and the leader evictions that PD observes. Absent if there are none. */
+  readonly steering?: ActiveSteering | undefined;
 }
 
 /**

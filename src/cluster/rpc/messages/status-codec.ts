@@ -22,6 +22,7 @@ import type {
   StoreLoad,
   Traffic,
 } from './status.js';
+import { ACTIVE_STEERING } from './steering.js';
 import { positionalField, Trailer } from './trailer.js';
 
 /** In these lists, the index is the value on the wire. */
@@ -95,8 +96,8 @@ export const STATUS_TRAILER = new Trailer<TrailerFields>(
 );
 
 /** Ends PD's list of the stores. */
-export const STORES_TRAILER = new Trailer<Pick<StoresReport, 'snapshots'>>(
-  { snapshots: [1, SNAPSHOTS] },
+export const STORES_TRAILER = new Trailer<Pick<StoresReport, 'snapshots' | 'steering'>>(
+  { snapshots: [1, SNAPSHOTS], steering: [8, ACTIVE_STEERING] },
   positionalField('snapshots', SNAPSHOTS),
 );
 

@@ -62,10 +62,13 @@ export class Trailer<T extends object> {
 }
 
 /** Returns the positional trailer that consists of a single field. */
-export function positionalField<T extends object>(name: keyof T, codec: Codec<NonNullable<T[keyof T]>>): Codec<T> {
+export function positionalField<T extends object, Name extends keyof T>(
+  name: Name,
+  codec: Codec<NonNullable<T[Name]>>,
+): Codec<T> {
   return {
     write(writer, { [name]: value }) {
-      if (value !== undefined) codec.write(writer, value as NonNullable<T[keyof T]>);
+      if (value !== undefined) codec.write(writer, value as NonNullable<T[Name]>);
     },
     read: (reader) => ({ [name]: codec.read(reader) }) as T,
   };

@@ -42,6 +42,7 @@ import { dropHistory, type Realignment, realignTime } from './maintenance.js';
 import { type MergeOptions, mergeRegions, type MergeResult } from './merge.js';
 import { probeRegions, type ProbeTarget } from './probe.js';
 import { type SplitResult, splitRegion } from './split.js';
+import { steer, type SteeringChange } from './steer.js';
 import { callPd, LIST_STORES, pdMembers, withoutRemovedStores } from './stores.js';
 import { type LeaderWait, transferLeader, waitForLeader } from './transfer-leader.js';
 import { type CatalogChange, type CatalogEdit, changeCatalog, readCatalog } from './users.js';
@@ -172,6 +173,11 @@ export class ClusterAdmin {
 
   setEncryptionRule(rule: 'lifted' | 'unset'): Promise<ClusterSettings> {
     return this.#run((session) => setEncryptionRule(session, rule));
+  }
+
+  /** Evicts the leaders of a store, pauses balancing, or changes the snapshot rate or the log level. */
+  steer(change: SteeringChange): Promise<ClusterSettings> {
+    return this.#run((session) => steer(session, change));
   }
 
   /** Returns the users and roles. */

@@ -20,6 +20,7 @@ import type { RestoreState } from '../../../cluster/rpc/messages/restore-state.j
 import type { NodeStatus, StoreAddress } from '../../../cluster/rpc/messages/status.js';
 import { isPdStore, pdMemberOf, pdStoreId } from '../../../cluster/rpc/pd-region.js';
 import type { AdminSession } from './admin-session.js';
+import { medianWallMs } from './cluster-status.js';
 import { callPd, LIST_STORES, pdMembers, withoutRemovedStores } from './stores.js';
 
 /** How long a change waits for the nodes of a cluster that was just upgraded to agree on its identity. */
@@ -48,6 +49,8 @@ export interface ClusterSettings {
   readonly nodes: readonly NodeVersion[];
   /** Why PD could not list its members and the stores, or ''. If it is set, `nodes` may be incomplete. */
   readonly pdProblem: string;
+  /** The wall time of the stores when they were asked. The clock of the caller's machine may be wrong. */
+  readonly wallMs: number;
 }
 
 export interface VersionChange {
@@ -76,7 +79,7 @@ export async function readSettings(session: AdminSession): Promise<ClusterSettin
     sorted.map(([storeId, address]) => exchangeRecord({ storeId, address }, session, undefined)),
   );
   const { clusterId: name } = answered[0]?.[1] ?? (await session.nodeStatus(relays[0] ?? ''));
-  return { name, ...merged(nodes), pdProblem: pd.problem };
+  return { name, ...merged(nodes), pdProblem: pd.problem, wallMs: medianWallMs(statuses) ?? session.env.clock.nowMs() };
 }
 
 /**
@@ -98,11 +101,11 @@ export async function raiseVersion(session: AdminSession): Promise<VersionChange
     });
   });
   const record = mergeRecords(before.record, { ...before.record, version: targetVersionOf(before.record) });
-  const after = await write(what, before, record, session);
+  const after = await writeRecord(what, before, record, session);
   if (after.record.encryption === record.encryption) return { before, after };
   // The encrypted stores have set the encryption rule. A plain backup trusts the record from now on, so the other
   // stores need it at once.
-  return { before, after: await write(what, after, after.record, session) };
+  return { before, after: await writeRecord(what, after, after.record, session) };
 }
 
 /**
@@ -121,7 +124,7 @@ export async function setIsolation(session: AdminSession, isolation: DefaultIsol
   const what = 'change the default isolation';
   const before = await readForChange(what, session);
   const record = { ...before.record, isolation, revision: before.record.revision + 1 };
-  return write(what, before, record, session);
+  return writeRecord(what, before, record, session);
 }
 
 /**
@@ -137,7 +140,7 @@ export async function setHistory(session: AdminSession, historyMs: number): Prom
   }
   const before = await readForChange(what, session);
   const history = { value: historyMs, revision: before.record.history.revision + 1 };
-  return write(what, before, { ...before.record, history }, session);
+  return writeRecord(what, before, { ...before.record, history }, session);
 }
 
 /**
@@ -152,19 +155,19 @@ export async function setEncryptionRule(session: AdminSession, rule: 'lifted' | 
   const revision = (before.record.encryption?.revision ?? 0) + 1;
   const present = encryptionRuleOf(before.record);
   const next = rule === 'unset' && present !== 'lifted' ? present : rule;
-  return write(what, before, withEncryptionRule(before.record, next, revision), session);
+  return writeRecord(what, before, withEncryptionRule(before.record, next, revision), session);
 }
 
 /**
  * Stores the state of a restore, and returns the settings afterwards. A later state of another process wins. @throws as
- * `write`
+ * `writeRecord`
  */
 export function setRestore(
   session: AdminSession,
   before: ClusterSettings,
   restore: RestoreState,
 ): Promise<ClusterSettings> {
-  return write('record the state of the restore', before, { ...before.record, restore }, session);
+  return writeRecord('record the state of the restore', before, { ...before.record, restore }, session);
 }
 
 /** Reads the settings for a change. @throws NokvError NOKV_REFUSED unless a majority of the stores answers */
@@ -204,7 +207,7 @@ async function readWithIdentity(
  * Stores the record on all nodes that have answered. @throws NokvError NOKV_TIMEOUT unless a majority of the stores has
  * it
  */
-async function write(
+export async function writeRecord(
   what: string,
   before: ClusterSettings,
   record: ClusterRecord,
@@ -237,7 +240,10 @@ function merged(nodes: readonly NodeVersion[]): Pick<ClusterSettings, 'record' |
   return { record: records.reduce(mergeRecords, BLANK_RECORD), nodes };
 }
 
-/** Reads one node's record, after the node has merged `merge` into it. A failure is reported in `problem`. */
+/**
+ * Reads one node's record, after the node has merged `merge` into it. A failure is reported in `problem`.
+ * @throws NokvError NOKV_DENIED if the caller may not change the record
+ */
 async function exchangeRecord(
   { storeId, address }: StoreAddress,
   session: AdminSession,
@@ -252,6 +258,7 @@ async function exchangeRecord(
     const { record, versionMax, nokvVersion } = result;
     return { ...node, record, versionMax, nokvVersion };
   } catch (error) {
+    if (merge !== undefined && hasCode(error, 'NOKV_DENIED')) throw error;
     return { ...node, problem: messageOf(error) };
   }
 }

@@ -122,3 +122,9 @@ function isMoreRecent(a: RegionStatus, b: RegionStatus): boolean {
   if (a.role === 'leader' || b.role === 'leader') return a.role === 'leader';
   return a.applied > b.applied;
 }
+
+/** The wall time that a majority of the answering stores has reached, or undefined if no store reports its clock. */
+export function medianWallMs(statuses: Statuses): number | undefined {
+  const times = [...statuses.values()].flatMap((status) => status?.clock?.wallMs ?? []);
+  return times.sort((a, b) => a - b)[(times.length - 1) >> 1];
+}

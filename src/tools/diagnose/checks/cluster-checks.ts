@@ -14,6 +14,7 @@ import { checkDisk } from './disk-check.js';
 import { checkEncryption } from './encryption-checks.js';
 import { checkExposure } from './exposure-check.js';
 import { checkIndexes } from './index-checks.js';
+import { steeringFindings } from './steering-checks.js';
 
 type ClusterFlags = AccessFlags & { readonly cluster?: string | undefined };
 
@@ -110,6 +111,7 @@ export function diagnoseCluster(survey: ClusterSurvey, flags: ClusterFlags): Dia
       .filter(({ id }) => !fullNodes.has(`store ${id}`))
       .map((store) => checkDisk(store, `The disk of store ${store.id}`, `nokv top --cluster ${cluster}`)),
     ...REGION_RULES.map((rule) => checkRegions(rule, survey, cluster)),
+    ...steeringFindings(survey, cluster),
     checkExposure(survey.exposedFiles),
     ...checkEncryption(survey),
     ...(survey.indexes ? checkIndexes(survey.indexes, `--cluster ${cluster}`, true) : []),

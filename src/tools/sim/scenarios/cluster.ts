@@ -18,9 +18,10 @@ import { startDiskStorm } from '../faults/disk-storm.js';
 import { maybeRunLastingFault } from '../faults/lasting-faults.js';
 import { runMembershipDrill } from '../faults/membership-drills.js';
 import { maybeRunOutageDrills } from '../faults/outage-drills.js';
+import { maybeRunSteeringDrill, startSteering } from '../faults/steering.js';
 import { Storm } from '../faults/storm.js';
 import { findCorruption } from '../nodes/workdir.js';
-import { drawPlan, replicasOf, USUAL_TIMEOUT_MS } from '../plan.js';
+import { drawPlan, type FaultKind, replicasOf, USUAL_TIMEOUT_MS } from '../plan.js';
 import type { AdminWork, Scenario, SimRun, Task } from '../run.js';
 import { randomOf } from '../seeds.js';
 import { Violation } from '../violation.js';
@@ -61,7 +62,7 @@ export const CLUSTER: Scenario = {
       await users.mustBeServed('a new cluster');
       cluster.endBootstrap();
     }
-    const api = await runStorm(run, users);
+    const api = await runStorm(run, users, faults);
     await users.mustBeServed('the cluster without faults');
     await mustEndCalls(run);
     if (api !== undefined && plan.api?.workloads.includes('outage') && plan.pdMembers > 0) startOutage(api);
@@ -75,6 +76,7 @@ export const CLUSTER: Scenario = {
     await runMembershipDrill(world, faults);
     await maybeRunOutageDrills(world, faults);
     await maybeRunLastingFault(world, faults, counts);
+    await maybeRunSteeringDrill(world, faults, counts);
   },
 };
 
@@ -82,7 +84,7 @@ export const CLUSTER: Scenario = {
  * Runs the clients and the operators under faults. Returns when the faults are over and the operators have
  * ended. @throws Violation
  */
-async function runStorm(run: SimRun, users: Users): Promise<ApiRun | undefined> {
+async function runStorm(run: SimRun, users: Users, faults: readonly FaultKind[]): Promise<ApiRun | undefined> {
   const { plan, cluster, hooks } = run;
   let hasEnded = false;
   const isOver = (): boolean => hasEnded;
@@ -96,6 +98,7 @@ async function runStorm(run: SimRun, users: Users): Promise<ApiRun | undefined> 
   const reshaping = startReshaping(run, isOver, '', ['10.0.2.3', '10.0.2.4']);
   const diskStorm = startDiskStorm(run, isOver);
   const compactions = startCompactions(run, isOver);
+  const steering = startSteering(run, faults, isOver);
   if (plan.hasCorruption) startCorruption(run, isOver);
   await run.pass(plan.stormMs);
   hasEnded = true;
@@ -107,7 +110,7 @@ async function runStorm(run: SimRun, users: Users): Promise<ApiRun | undefined> 
   cluster.startAll();
   const haveEnded = (tasks: readonly Task[]) => (): boolean => tasks.every(({ isDone }) => isDone);
   await run.pass(READY_MS_MAX, haveEnded([...reshaping, ...commitStorm]));
-  await run.pass(READY_MS_MAX, haveEnded([...diskStorm, ...compactions]));
+  await run.pass(READY_MS_MAX, haveEnded([...diskStorm, ...compactions, ...steering]));
   await run.until('the membership is not repaired', MEMBERSHIP_MS_MAX, haveEnded(operator));
   return api;
 }

@@ -1,0 +1,144 @@
+/** An administrator steers a running cluster. The simulator's drill checks expiry, repairs and a failover of PD. */
+
+import { describe, expect, it } from 'vitest';
+import { MIB } from '../../src/base/limits.js';
+import { Prng } from '../../src/base/prng.js';
+import { diagnoseCluster } from '../../src/tools/diagnose/checks/cluster-checks.js';
+import { ClusterSurveyor } from '../../src/tools/diagnose/cluster-surveyor.js';
+import { FOUR_REGIONS, type SimulatedCluster, startCluster, timesOf } from '../support/simulated-cluster.js';
+import { credentialsOf, SecuredWorld } from './access/secured-world.js';
+
+const HOUR_MS = 3_600_000;
+const TIMES = timesOf(100, 20);
+
+const evict = (world: SimulatedCluster, storeId: number, durationMs = HOUR_MS): Promise<unknown> =>
+  world.settled(world.admin().steer({ kind: 'evict', storeId, durationMs }));
+const leaders = (world: SimulatedCluster): number[] => [1, 2, 3, 4].map((regionId) => world.leader(regionId));
+const terms = (world: SimulatedCluster): number[] => world.peers.map(({ term }) => term);
+
+async function notesOf(world: SimulatedCluster): Promise<Record<string, readonly string[]>> {
+  const [cluster, env] = [world.addresses.join(','), world.clientEnv()];
+  const survey = await world.settled(ClusterSurveyor.asNode(cluster, { env }).examine());
+  return Object.fromEntries(diagnoseCluster(survey, { cluster }).findings.map(({ id, evidence }) => [id, evidence]));
+}
+
+describe('an evicted store', () => {
+  it('still votes, leads steadily when no other store can, and stays evicted after a restart', async () => {
+    const world = await startCluster({ cuts: FOUR_REGIONS, times: TIMES, pd: { schedule: {} } });
+    const db = await world.connect({}, world.addresses);
+    await world.pass(3_000);
+    // Simultaneous commands for different stores must both take effect.
+    const both = [1, 2].map((storeId) => world.admin().steer({ kind: 'evict', storeId, durationMs: HOUR_MS }));
+    await world.settled(Promise.all(both));
+    await world.pass(8_000);
+    expect(leaders(world)).toEqual([3, 3, 3, 3]);
+    await expect(world.settled(world.admin().transferLeader(1, 2))).rejects.toThrow('free of leaders');
+
+    world.kill(3);
+    await world.pass(10_000);
+    await world.settled(db.put('a', 'written by the evicted stores'));
+    const before = terms(world);
+    await world.pass(15_000);
+    expect(terms(world)).toEqual(before);
+
+    world.kill(1);
+    await world.restart(1, 3);
+    await world.pass(10_000);
+    expect(leaders(world)).toEqual([3, 3, 3, 3]);
+    const { operators, steering } = await world.settled(world.admin().stores());
+    expect(operators.filter(({ state }) => state === 'failed')).toEqual([]);
+    expect(steering?.evictions.map(({ storeId }) => storeId)).toEqual([1, 2]);
+  });
+
+  it('does not hold up the drain of the only store that may lead', async () => {
+    const world = await startCluster({ stores: [1, 2, 3, 4], members: [1, 2, 3], times: TIMES, pd: { schedule: {} } });
+    await world.pass(3_000);
+    await world.settled(world.admin().steer({ kind: 'pause', durationMs: HOUR_MS }));
+    for (const storeId of [1, 2]) await evict(world, storeId);
+    await world.pass(6_000);
+    await world.settled(world.admin().beginDrain(3));
+    await world.pass(15_000);
+    expect([world.peer(3), world.leader()]).toEqual([undefined, 4]);
+  });
+
+  it('follows the clocks of the majority, also without PD', async () => {
+    const world = await startCluster({ pdSize: 0, times: TIMES });
+    await world.pass(3_000);
+    const evicted = world.leader();
+    world.machine(evicted).jumpClock(2 * HOUR_MS);
+    await evict(world, evicted);
+    await world.pass(6_000);
+    expect([0, evicted]).not.toContain(world.leader());
+    expect((await notesOf(world))['leaders-evicted']).toEqual([expect.stringMatching(/^store \d for another 59 m/)]);
+    await evict(world, evicted, 0);
+    await world.pass(1_000);
+    await world.settled(world.admin().transferLeader(1, evicted));
+    expect(await notesOf(world)).not.toHaveProperty('leaders-evicted');
+    await expect(world.settled(world.admin().steer({ kind: 'pause', durationMs: HOUR_MS }))).rejects.toThrow('no PD');
+  });
+});
+
+it('pauses balancing while PD is down, and refuses bad values', async () => {
+  const world = await startCluster({ times: TIMES, pd: { schedule: {} } });
+  await world.pass(3_000);
+  await expect(evict(world, 9)).rejects.toMatchObject({ code: 'NOKV_NOT_FOUND' });
+  for (const ms of [-1, 999, 31 * 24 * HOUR_MS, NaN]) await expect(evict(world, 1, ms)).rejects.toThrow('30 days');
+  const tooLow = world.admin().steer({ kind: 'snapshot-rate', value: MIB - 1 });
+  await expect(tooLow).rejects.toMatchObject({ code: 'NOKV_INVALID' });
+  world.kill('pd');
+  await world.settled(world.admin().steer({ kind: 'pause', durationMs: HOUR_MS }));
+  await world.restart('pd');
+  await world.pass(5_000);
+  expect((await world.settled(world.admin().stores())).steering?.pauseLeftMs).toBeGreaterThan(HOUR_MS - 60_000);
+  expect(Object.keys(await notesOf(world))).toEqual(['balancing-paused']);
+});
+
+it('changes the rate of a running snapshot, and returns to the flag', async () => {
+  const world = await startCluster({ stores: [1], pdSize: 0, times: TIMES, snapshotRate: 16_384 });
+  const [db, random] = [await world.connect(), new Prng(1)];
+  const value = (): Uint8Array => Uint8Array.from({ length: 16_384 }, () => random.below(256));
+  for (let i = 0; i < 128; i++) await world.settled(db.put(`k${i}`, value()));
+  const copyTo = async (store: number): Promise<void> => {
+    await world.join(store);
+    const adding = world.admin().addPeer({ region: 1, store, addr: world.address(store), wait: 8_000 });
+    await expect(world.settled(adding)).rejects.toMatchObject({ code: 'NOKV_TIMEOUT' });
+  };
+  const voters = (): number | undefined => world.peer(1)?.region.confState.voters.length;
+  await copyTo(2);
+  expect(voters()).toBe(1);
+  await world.settled(world.admin().steer({ kind: 'snapshot-rate', value: 10 * MIB }));
+  await world.pass(8_000);
+  expect(voters()).toBe(2);
+  expect((await notesOf(world))['flags-overridden']).toEqual(['snapshot-rate is 10.0 MiB per second']);
+  await world.settled(world.admin().steer({ kind: 'snapshot-rate', value: 'default' }));
+  await copyTo(3);
+  expect(voters()).toBe(2);
+});
+
+it('needs an administrator, is audited, and reaches a store that was down', async () => {
+  const world = await new SecuredWorld({ times: TIMES }).start();
+  await world.addAccounts({ root: { roles: ['admin'] }, watcher: { roles: ['monitor'] } });
+  world.kill(3);
+  const changes = [
+    { kind: 'log-level', value: 'debug' },
+    { kind: 'snapshot-rate', value: 2 * MIB },
+    { kind: 'pause', durationMs: HOUR_MS },
+    { kind: 'evict', storeId: 3, durationMs: HOUR_MS },
+  ] as const;
+  for (const change of changes) {
+    const denied = world.settled(world.admin(credentialsOf('watcher')).steer(change));
+    await expect(denied).rejects.toMatchObject({ code: 'NOKV_DENIED' });
+  }
+  expect(world.nodes.get(1)!.cluster.record.steering).toBeUndefined();
+  for (const change of changes) await world.settled(world.admin(credentialsOf('root')).steer(change));
+  expect(world.audit.of('audit: admin request').at(-1)).toMatchObject({
+    user: 'root',
+    log_level: 'debug',
+    snapshot_rate: 2 * MIB,
+    balancing_pause: expect.stringMatching(/^until 20/) as string,
+    leader_evictions: expect.stringMatching(/^store 3 until 20/) as string,
+  });
+  await world.restart(3);
+  await world.pass(3_000);
+  expect(world.nodes.get(3)!.cluster.record.steering).toEqual(world.nodes.get(1)!.cluster.record.steering);
+});
