@@ -1,7 +1,7 @@
 /** Formats the leader evictions and the pause of balancing for the commands that show or change them. */
 
 import { formatDuration } from '../../base/text/units.js';
-import type { ActiveSteering } from '../../cluster/rpc/messages/steering.js';
+import type { ActiveSteering } from '../../cluster/rpc/messages/active-steering.js';
 
 /** Returns one line for the pause, and one for each eviction. */
 export function steeringLines(steering: ActiveSteering | undefined): string[] {

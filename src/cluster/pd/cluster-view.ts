@@ -3,9 +3,10 @@
  * stores that operators see.
  */
 
+import type { ActiveSteering } from '../rpc/messages/active-steering.js';
 import type { ReportedStore, StoreState } from '../rpc/messages/pd.js';
 import type { RegionStatus } from '../rpc/messages/status.js';
-import { type ActiveSteering, evictionLeftMs } from '../rpc/messages/steering.js';
+import { evictionLeftMs } from '../rpc/messages/steering.js';
 import type { KnownStore, Registry, StoreFacts } from './registry.js';
 import { type ClusterSnapshot, type RegionInfo, SILENT_MS } from './schedule/snapshot.js';
 

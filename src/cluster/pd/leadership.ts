@@ -8,6 +8,7 @@ import { checksInvariants } from '../../base/assert.js';
 import type { Env } from '../../base/env.js';
 import { SerialQueue } from '../../base/serial-queue.js';
 import { OldestReads } from '../raftstore/txn/oldest-reads.js';
+import type { ActiveSteering } from '../rpc/messages/active-steering.js';
 import { defaultHistoryMs, historyMsOf } from '../rpc/messages/history-window.js';
 import type {
   ReportCall,
@@ -19,7 +20,7 @@ import type {
   TimestampCall,
 } from '../rpc/messages/pd.js';
 import type { ReportedStatus } from '../rpc/messages/status.js';
-import { activeSteering, type ActiveSteering } from '../rpc/messages/steering.js';
+import { activeSteering } from '../rpc/messages/steering.js';
 import type { LocalViews } from '../rpc/node-views.js';
 import { MEMBERS_VIEW } from '../rpc/pd-region.js';
 import { LOAD_VIEW, LoadHistory } from './dashboard/load-history.js';

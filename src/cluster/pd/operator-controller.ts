@@ -8,10 +8,10 @@
 
 import type { Env } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
+import type { ActiveSteering } from '../rpc/messages/active-steering.js';
 import type { ChangePeerCall, ForgetCall, TransferLeaderCall } from '../rpc/messages/admin.js';
 import type { OperatorState, ReportedOperator } from '../rpc/messages/pd.js';
 import type { NodeStatus } from '../rpc/messages/status.js';
-import type { ActiveSteering } from '../rpc/messages/steering.js';
 import { allowanceMsOf } from '../rpc/snapshot-watch.js';
 import { snapshotOf } from './cluster-view.js';
 import type { Registry } from './registry.js';

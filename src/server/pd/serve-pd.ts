@@ -20,11 +20,11 @@ import { type AdminOptions, ClusterAdmin } from '../../library/client/admin/clus
 import { gateOf } from '../access/http-gate.js';
 import { type AccessFiles, openNodeAccess } from '../access/node-access.js';
 import { ownUserCheck } from '../access/own-user.js';
-import { SteeredLogs } from '../steered-log.js';
 import type { IntegrityOptions } from '../store/integrity-checks.js';
 import { healthOf, readinessOf, startEndpoint, warningsOf } from '../store/node-endpoint.js';
 import { type MonitorOptions, NodeMonitor } from '../store/node-monitor.js';
 import { DEFAULT_TIMES } from '../store/node.js';
+import { SteeredLogs } from '../store/steered-log.js';
 import { type PdMember, startPdMember } from './member.js';
 import { pageFiles } from './page-files.js';
 import { type OVERVIEWS, PdSite } from './pd-site.js';
@@ -142,8 +142,7 @@ export async function servePd(options: ServePdOptions): Promise<ServedPd> {
       gate: gateOf(member, secret, 'pd'),
     };
     http = await startEndpoint(source, options.http, options.allowEverybody, tls.tls);
-    const { server, store } = member;
-    return { address: server.address, httpUrl: http?.url, failed: store.failed, stop };
+    return { address: member.server.address, httpUrl: http?.url, failed: member.store.failed, stop };
   } catch (error) {
     await stop();
     throw error;

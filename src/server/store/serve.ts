@@ -20,11 +20,11 @@ import { type AccessFiles, type NodeAccess, openNodeAccess } from '../access/nod
 import { ownUserCheck } from '../access/own-user.js';
 import type { CacheFlags } from '../redis/cache-options.js';
 import type { RedisNode } from '../redis/redis-node.js';
-import { SteeredLogs } from '../steered-log.js';
 import type { IntegrityOptions } from './integrity-checks.js';
 import { healthOf, readinessOf, startEndpoint, warningsOf } from './node-endpoint.js';
 import { type MonitorOptions, NodeMonitor } from './node-monitor.js';
 import { type ClusterNode, DEFAULT_TIMES, startNode } from './node.js';
+import { SteeredLogs } from './steered-log.js';
 
 export interface ServeOptions extends AccessFiles, MonitorOptions, LogOptions, IntegrityOptions {
   readonly clusterId: string;

@@ -3,9 +3,9 @@
  */
 
 import type { LogLevel } from '../../base/env.js';
+import type { ActiveSteering } from '../../cluster/rpc/messages/active-steering.js';
 import type { AlarmText } from '../../cluster/rpc/messages/alarm-text.js';
 import type { ControlPlaneMember } from '../../cluster/rpc/messages/pd.js';
-import type { ActiveSteering } from '../../cluster/rpc/messages/steering.js';
 import type { Finding } from '../../engine/corruption/findings.js';
 
 export interface DiskSurvey {

@@ -3,8 +3,8 @@
  * PD.
  */
 
+import type { ActiveSteering } from './active-steering.js';
 import type { NodeStatus, ReportedStatus, SnapshotStatus } from './status.js';
-import type { ActiveSteering } from './steering.js';
 
 /** The most timestamps that a client requests in one call. A user who may not write all keys cannot request more. */
 export const TIMESTAMP_BATCH_MAX = 256;

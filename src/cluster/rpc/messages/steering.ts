@@ -10,6 +10,7 @@ import { checked, int, list, struct } from '../../../base/bytes/schema.js';
 import type { LogLevel } from '../../../base/env.js';
 import { SNAPSHOT_RATE_MIN } from '../../../base/limits.js';
 import { LOG_LEVELS } from '../../../base/text/log-line.js';
+import type { ActiveEviction, ActiveSteering } from './active-steering.js';
 import { laterSetting, REVISION, type Setting, SETTING, UNSET } from './setting.js';
 
 /** The record keeps the evictions of this many stores, because it must fit into a frame of the handshake. */
@@ -68,20 +69,6 @@ export const snapshotRateOf = (steering: Steering | undefined): number | undefin
 /** The cluster's log level, or undefined if each node follows its flag. */
 export const logLevelOf = (steering: Steering | undefined): LogLevel | undefined =>
   steering && LOG_LEVELS[steering.logLevel.value - 1];
-
-/** The pause and the evictions that are in force at some time. */
-export interface ActiveSteering {
-  /** The time until balancing resumes, or 0 if it is not paused. */
-  readonly pauseLeftMs: number;
-  /** In the order of the store ids. */
-  readonly evictions: readonly ActiveEviction[];
-}
-
-export interface ActiveEviction {
-  readonly storeId: number;
-  /** The time until the store may lead again. */
-  readonly leftMs: number;
-}
 
 /** Returns what is in force at the wall time `wallMs`, or undefined if nothing is. */
 export function activeSteering(steering: Steering | undefined, wallMs: number): ActiveSteering | undefined {

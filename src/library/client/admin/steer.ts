@@ -107,8 +107,9 @@ function withEviction(what: string, settings: ClusterSettings, storeId: number, 
   const isAbout = (one: { readonly storeId: number }): boolean => one.storeId === storeId;
   // The eviction of a store that has been removed since can still be ended.
   const isKnown = (nodes.some(isAbout) && !isPdStore(storeId)) || (endMs === 0 && steering.evictions.some(isAbout));
-  if (!isKnown)
+  if (!isKnown) {
     throw new NokvError('NOKV_NOT_FOUND', `There is no store ${storeId}`, { hint: 'See nokv cluster info' });
+  }
   const revision = 1 + Math.max(0, ...steering.evictions.map((one) => one.revision));
   const after = mergeSteering(steering, { ...steering, evictions: [{ storeId, value: endMs, revision }] }) as Steering;
   const activeAfter = activeSteering(after, wallMs);

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
-import type { Log } from '../../src/base/env.js';
-import { LOG_LEVELS } from '../../src/base/text/log-line.js';
-import { BLANK_RECORD } from '../../src/cluster/rpc/messages/cluster-record.js';
-import { NO_STEERING } from '../../src/cluster/rpc/messages/steering.js';
-import { SteeredLogs } from '../../src/server/steered-log.js';
+import type { Log } from '../../../src/base/env.js';
+import { LOG_LEVELS } from '../../../src/base/text/log-line.js';
+import { BLANK_RECORD } from '../../../src/cluster/rpc/messages/cluster-record.js';
+import { NO_STEERING } from '../../../src/cluster/rpc/messages/steering.js';
+import { SteeredLogs } from '../../../src/server/store/steered-log.js';
 
 it.each([
   [undefined, ['info', 'warn', 'info']],

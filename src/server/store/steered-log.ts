@@ -3,12 +3,12 @@
  * process's own flag otherwise.
  */
 
-import type { Env, Log, LogLevel } from '../base/env.js';
-import { isLogged } from '../base/text/log-line.js';
-import type { ClusterRecord } from '../cluster/rpc/messages/cluster-record.js';
-import { logLevelOf } from '../cluster/rpc/messages/steering.js';
-import { createNodeEnv, type LogOptions } from '../env/node-env.js';
-import { NodeLog } from '../env/node-log.js';
+import type { Env, Log, LogLevel } from '../../base/env.js';
+import { isLogged } from '../../base/text/log-line.js';
+import type { ClusterRecord } from '../../cluster/rpc/messages/cluster-record.js';
+import { logLevelOf } from '../../cluster/rpc/messages/steering.js';
+import { createNodeEnv, type LogOptions } from '../../env/node-env.js';
+import { NodeLog } from '../../env/node-log.js';
 
 export class SteeredLogs {
   readonly #options: LogOptions;
@@ -39,7 +39,7 @@ export class SteeredLogs {
     return this.#filtered(() => this.#options.logLevel ?? 'info');
   }
 
-  /** Creates the Env of the node. Its worker threads pass on every line, because the level may change while they run. */
+  /** Creates the Env of the node. Its worker threads pass on every line, because the level may change later. */
   createEnv(): Env {
     const env = createNodeEnv({ log: this.logWithDefault('info'), logLevel: 'debug' });
     return { ...env, raftDebugLog: this.#options.raftDebugLog === true ? this.#output : undefined };
