@@ -44,7 +44,8 @@ export const regionSizeFlag = custom<number>({
 
 export const snapshotRateFlag = custom<number>({
   description:
-    'bytes of Raft snapshots that the store sends per second at most, to rebuild and move replicas, unless the cluster sets a rate (default 100MiB)',
+    'bytes of Raft snapshots that the store sends per second at most, to rebuild and move replicas, ' +
+    'unless the cluster sets a rate (default 100MiB)',
   env: 'NOKV_SNAPSHOT_RATE',
   helpValue: 'SIZE',
   parse: sizeParser(SNAPSHOT_RATE_MIN, (text) => `A snapshot rate of ${text} is too low: the minimum is 1MiB`),

@@ -8,10 +8,10 @@ import type { SteeringChange } from '../../library/client/admin/steer.js';
 
 const LEVELS = [...LOG_LEVELS, 'default'] as const;
 
-/** The flag has no variable, which would turn every look at the cluster into a change. */
 export const settingFlag = custom<SteeringChange>({
   description:
     'change snapshot-rate or log-level on all nodes, in place of their flags; the value "default" returns to the flags',
+  env: 'NOKV_SET_CLUSTER_SETTING',
   helpValue: 'NAME=VALUE',
   parse: (text) => Promise.resolve(parseSetting(text)),
 })();

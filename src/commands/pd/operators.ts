@@ -16,9 +16,9 @@ export default class PdOperators extends CopyingCommand<typeof PdOperators> {
     '<%= config.bin %> pd operators --pause 2h',
   ];
   static override flags = {
-    // The flag has no variable, which would turn every listing into a change.
     pause: durationFlag({
       description: 'pause balancing and merging for this long, while repairs go on; 0 resumes them',
+      env: 'NOKV_PAUSE_BALANCING',
     }),
     ...clusterFlags,
   };

@@ -117,6 +117,6 @@ function withEviction(what: string, settings: ClusterSettings, storeId: number, 
     (one) => !isAbout(one) && evictionLeftMs(activeAfter, one.storeId) === 0,
   );
   if (dropped === undefined) return after;
-  const message = `Cannot ${what}: the cluster keeps those of the last ${EVICTIONS_MAX} stores, and would forget that of store ${dropped.storeId}`;
+  const message = `Cannot ${what}: the cluster keeps ${EVICTIONS_MAX} evictions, and would forget that of store ${dropped.storeId}`;
   throw new NokvError('NOKV_REFUSED', message, { hint: `First renew or end the eviction of store ${dropped.storeId}` });
 }
