@@ -8,6 +8,7 @@ import { checksInvariants } from '../../base/assert.js';
 import type { Env } from '../../base/env.js';
 import { SerialQueue } from '../../base/serial-queue.js';
 import { OldestReads } from '../raftstore/txn/oldest-reads.js';
+import type { ActiveSteering } from '../rpc/messages/active-steering.js';
 import { defaultHistoryMs, historyMsOf } from '../rpc/messages/history-window.js';
 import type {
   ReportCall,
@@ -19,6 +20,7 @@ import type {
   TimestampCall,
 } from '../rpc/messages/pd.js';
 import type { ReportedStatus } from '../rpc/messages/status.js';
+import { activeSteering } from '../rpc/messages/steering.js';
 import type { LocalViews } from '../rpc/node-views.js';
 import { MEMBERS_VIEW } from '../rpc/pd-region.js';
 import { LOAD_VIEW, LoadHistory } from './dashboard/load-history.js';
@@ -132,6 +134,7 @@ export class Leadership {
         clusterId: region.clusterId,
         registry: this.registry,
         drained: this.#storeCommands.drained,
+        steering: () => this.#steering,
         confirm: () => region.confirm(term),
       });
     this.#traffic = new TrafficHistory(env.clock);
@@ -217,7 +220,14 @@ export class Leadership {
       stores: this.#storeCommands.report(nowMs),
       operators: this.#controller?.report(nowMs) ?? [],
       snapshots: this.registry.snapshots.list(nowMs),
+      steering: this.#steering,
     };
+  }
+
+  /** The pause and the leader evictions that are in force. They are in the cluster record, which every member has. */
+  get #steering(): ActiveSteering | undefined {
+    const { record, clocks } = this.#region;
+    return record.steering && activeSteering(record.steering, clocks.confirmedWallMs);
   }
 
   /** Returns the named dashboard view as JSON. @throws (rejects) NokvError NOKV_NOT_FOUND for an unknown name */

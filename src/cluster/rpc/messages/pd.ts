@@ -3,6 +3,7 @@
  * PD.
  */
 
+import type { ActiveSteering } from './active-steering.js';
 import type { NodeStatus, ReportedStatus, SnapshotStatus } from './status.js';
 
 /** The most timestamps that a client requests in one call. A user who may not write all keys cannot request more. */
@@ -110,6 +111,8 @@ export interface StoresReport {
   readonly operators: readonly ReportedOperator[];
   /** The Raft snapshots in the recent reports of the stores. */
   readonly snapshots?: readonly SnapshotStatus[] | undefined;
+  /** The pause and the leader evictions that PD observes. Absent if there are none. */
+  readonly steering?: ActiveSteering | undefined;
 }
 
 /**

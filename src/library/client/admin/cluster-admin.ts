@@ -45,6 +45,7 @@ import { dropHistory, type Realignment, realignTime } from './maintenance.js';
 import { type MergeOptions, mergeRegions, type MergeResult } from './merge.js';
 import { probeRegions, type ProbeTarget } from './probe.js';
 import { type SplitResult, splitRegion } from './split.js';
+import { steer, type SteeringChange } from './steer.js';
 import { callPd, LIST_STORES, pdMembers, withoutRemovedStores } from './stores.js';
 import { type LeaderWait, transferLeader, waitForLeader } from './transfer-leader.js';
 import { type CatalogChange, type CatalogEdit, changeCatalog, readCatalog } from './users.js';
@@ -189,6 +190,11 @@ export class ClusterAdmin {
 
   closeClient(id: string): Promise<ConnectionReport> {
     return this.#run((session) => closeClient(session, id));
+  }
+
+  /** Evicts the leaders of a store, pauses balancing, or changes the snapshot rate or the log level. */
+  steer(change: SteeringChange): Promise<ClusterSettings> {
+    return this.#run((session) => steer(session, change));
   }
 
   /** Returns the users and roles. */
