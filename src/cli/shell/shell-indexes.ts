@@ -8,6 +8,7 @@ import { mustKnowDefinition } from '../../tools/decoded-rows/definitions.js';
 import type { IndexQuery } from '../../tools/decoded-rows/index-rows.js';
 import { checkBound } from '../../tools/filter/condition.js';
 import { type RowSearch, searchStored } from '../../tools/filter/row-search.js';
+import type { TypedBounds } from '../../tools/filter/time-bounds.js';
 import type { RowStore } from '../../tools/row-store/row-store.js';
 
 export interface IndexScope {
@@ -16,8 +17,7 @@ export interface IndexScope {
 }
 
 export interface TypedIndexQuery extends IndexQuery {
-  /** The bounds as the user has typed them, before a bare word became a JSON string. */
-  readonly typedBounds: readonly string[];
+  readonly typedBounds: TypedBounds;
 }
 
 export class ShellIndexes {
@@ -41,17 +41,25 @@ export class ShellIndexes {
     keysOnly: boolean,
     search?: RowSearch,
   ): AsyncGenerator<readonly ShownRow[], void, void> {
-    query.typedBounds.forEach(checkBound);
+    const [rows, range] = await this.#prepare(query);
     const { queryIndex } = await import('../../tools/decoded-rows/index-rows.js');
-    const read = search ? { ...query, limit: Infinity } : query;
-    const { pages } = await queryIndex(await this.#open(), read, this.#transaction);
+    const read = search ? { ...range, limit: Infinity } : range;
+    const { pages } = await queryIndex(rows, read, this.#transaction);
     yield* searchStored(this.#scope.codec, pages, { limit: query.limit, keysOnly }, search);
   }
 
   async count(query: TypedIndexQuery, signal: AbortSignal): Promise<number> {
-    query.typedBounds.forEach(checkBound);
+    const [rows, range] = await this.#prepare(query);
     const { countIndex } = await import('../../tools/decoded-rows/index-rows.js');
-    return countIndex(await this.#open(), query, signal, this.#transaction);
+    return countIndex(rows, range, signal, this.#transaction);
+  }
+
+  async #prepare(query: TypedIndexQuery): Promise<[DefinedRows, IndexQuery]> {
+    const { typedBounds } = query;
+    for (const bound of [typedBounds.from, typedBounds.to]) checkBound(bound ?? '');
+    const { withTimeBounds } = await import('../../tools/filter/time-bounds.js');
+    const rows = await this.#open();
+    return [rows, await withTimeBounds(rows, query, typedBounds, this.#transaction)];
   }
 
   async #open(): Promise<DefinedRows> {

@@ -449,7 +449,7 @@ function indexQueryOf({ words, options }: ParsedWords, limit: number): TypedInde
     values: words.map(jsonOf),
     from: from && jsonOf(from),
     to: to && jsonOf(to),
-    typedBounds: [from, to].flatMap((bound) => (bound === undefined ? [] : textOf(bound, 'json'))),
+    typedBounds: { from: from && textOf(from, 'json'), to: to && textOf(to, 'json') },
     limit,
     reverse: options.has('reverse'),
   };

@@ -13,6 +13,7 @@ import { openRowCodec } from '../../tools/decoded-rows/open-view.js';
 import { checkBound } from '../../tools/filter/condition.js';
 import { rowFilter } from '../../tools/filter/row-filter.js';
 import { searchStored } from '../../tools/filter/row-search.js';
+import { withTimeBounds } from '../../tools/filter/time-bounds.js';
 import { encodeListedRow } from '../../tools/json-lines/row-line.js';
 import { openRowsToRead } from '../../tools/row-store/open-rows.js';
 
@@ -65,7 +66,8 @@ export default class IndexGet extends ListingCommand<typeof IndexGet> {
       const collection = await openCollection(store, this.flags.collection);
       const flags = await withDefinition(store, this.flags);
       const codec = await openRowCodec(flags);
-      const { fields, pages } = await queryIndex(collection, search ? { ...query, limit: Infinity } : query);
+      const read = await withTimeBounds(collection, query, this.flags);
+      const { fields, pages } = await queryIndex(collection, search ? { ...read, limit: Infinity } : read);
       const isKeyOnly = flags['keys-only'];
       const found = searchStored(codec, pages, { limit: query.limit, keysOnly: isKeyOnly }, search);
       const rows = await this.printRows(found, {

@@ -70,7 +70,7 @@ export function checkBound(typed: string): void {
 const isLikeANumber = (value: string): boolean => !Number.isNaN(Number(value)) || GROUPED_NUMBER.test(value);
 
 /** Returns the date for a day or a time with a zone, and otherwise undefined. */
-function timeOf(value: string): unknown {
+export function timeOf(value: string): unknown {
   try {
     return parseTaggedJson(JSON.stringify({ $date: value.replace(' ', 'T') }));
   } catch {
