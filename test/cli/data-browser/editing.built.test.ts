@@ -82,6 +82,23 @@ it('lets one of several concurrent saves win', async () => {
   expect(outcomes.sort()).toEqual(['NOKV_CHANGED', 'NOKV_CHANGED', 'saved']);
 });
 
+it.each([
+  ['json', 'ada', 'Write "1001"'],
+  ['msgpack', 'ada', 'Write "1001"'],
+  ['ordered', 5n, 'Write {"$bigint":"1001"}'],
+] as const)('refuses a number among the other keys of %s, such as %s', async (keyEncoding, key, hint) => {
+  const { db, ui } = await start();
+  const rows = db.collection('rows', { keyEncoding, valueEncoding: 'json' }) as {
+    put(key: unknown, value: number): Promise<void>;
+  };
+  await rows.put(key, 1);
+  const place = { path: ['rows'], keyEncoding, valueEncoding: 'json' } as const;
+  const add = () => ui.call('save', { place, row: { key: '1001' }, value: { form: 'json', text: '1' } });
+  await expect(add()).rejects.toMatchObject({ hint: expect.stringContaining(hint) });
+  await rows.put(6, 1);
+  expect((await add()).kind).toBe('added');
+});
+
 it('adds and deletes rows, and reverts only a row that has not changed since', async () => {
   const { ui, users, byEmail } = await start();
   const { place, row } = await ui.row(USERS, 'ada');

@@ -1,5 +1,6 @@
 /** Drives the page of `nokv ui` in Chromium. The command runs from the files that npm packs. */
 
+import { randomBytes } from 'node:crypto';
 import { chmodSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
@@ -641,6 +642,17 @@ describe.runIf(hasChromium())('nokv ui', () => {
     await page.getByRole('rowheader', { name: 'user:1' }).click();
     await sees(page, 'Redis keys are read-only');
     expect(await page.getByRole('button', { name: /^(Edit|Delete)$/ }).count()).toBe(0);
+  });
+
+  it('says in the overview that a collection of the value log must follow a compaction', async () => {
+    const workdir = join(temporaryDirectory(), 'data');
+    const db = await open(workdir, { autoCompaction: false, durability: 'os' });
+    for (let i = 0; i < 60; i++) await db.put(`k${i}`, randomBytes(100_000));
+    await db.flush();
+    for (let i = 0; i < 20; i++) await db.del(`k${i}`);
+    await db.close();
+    const page = await visit(`${(await startUi(['--workdir', workdir])).link}&overview`);
+    expect(await page.getByText('would free').filter({ hasText: '--ratio' }).innerText()).toContain('after compact');
   });
 
   it('counts the elements of Redis sets in the overview', async () => {

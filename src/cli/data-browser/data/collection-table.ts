@@ -15,7 +15,7 @@ import { isInternalName } from '../../../library/indexes/format/layout.js';
 import { isHead, typeOfValue } from '../../../redis/rows/head.js';
 import type { DecodedRow, ShownRange, ViewFlags } from '../../../tools/decoded-rows/app-view.js';
 import { grantedKeysOf } from '../../../tools/decoded-rows/collection-grants.js';
-import { prefixOfRows } from '../../../tools/decoded-rows/collections.js';
+import { firstRows, prefixOfRows } from '../../../tools/decoded-rows/collections.js';
 import { EncodedView } from '../../../tools/decoded-rows/encoded-view.js';
 import { countIndex, openCollection, queryIndex } from '../../../tools/decoded-rows/index-rows.js';
 import { withEncodings } from '../../../tools/decoded-rows/recorded-encodings.js';
@@ -28,10 +28,13 @@ import type { Place, PlaceInfo, Query, RowCount } from '../shared/messages.js';
 import { guessEncodings } from './guess-encodings.js';
 import { indexRangeOf } from './index-query.js';
 import { countRange, estimateRange, exactRowsMax, indexSummaries } from './measures.js';
-import { readingsOf, storedReading, strictJson } from './readings.js';
+import { newKeyReading, readingsOf, storedReading, strictJson } from './readings.js';
 import { type FoundRow, rangeFrom, type Selection, type ShownValue, type Start } from './table.js';
 import type { Table } from './table.js';
 import { jsonKeyText, plainValue, tooLarge } from './value-text.js';
+
+/** The number of keys from each of four places that decide the type of a new key. */
+const SAMPLED_KEYS = 32;
 
 export class CollectionTable implements Table {
   readonly info: PlaceInfo;
@@ -204,14 +207,34 @@ export class CollectionTable implements Table {
   async parseNewKey(text: string): Promise<Uint8Array> {
     const id = this.parseKey(text);
     if (!this.view.isKeyJson || /^\s*["[{]/.test(text)) return id;
-    const stored = await storedReading(text, {
-      hasValue: async (json) => (await this.get(this.parseKey(json))) !== undefined,
-      hasBetween: async (from, to) => this.info.keyEncoding === 'ordered' && this.#hasKeyBetween(from, to),
-    });
+    const hasKey = async (json: string): Promise<boolean> => (await this.get(this.parseKey(json))) !== undefined;
+    const stored = await newKeyReading(text, hasKey, await this.#sampledKeys(id));
     if (stored === strictJson(text)) return id;
     throw new NokvError('NOKV_INVALID', `Cannot use the key ${text}: the stored keys have another type`, {
       hint: `Write ${stored} for a key of their type. "nokv put" stores a key of any type`,
     });
+  }
+
+  /**
+   * Returns the JSON of the first and last keys, and of those around `id`. Every key encoding sorts keys of one type
+   * together, so the neighbours have the type of `id` if any key has.
+   */
+  async #sampledKeys(id: Uint8Array): Promise<string[]> {
+    const [all, at] = [this.#rangeOf({}), this.storedKey(id)];
+    const halves = [
+      intersectRanges(all, { start: undefined, end: at }),
+      intersectRanges(all, { start: at, end: undefined }),
+    ];
+    const keys: string[] = [];
+    for (const range of halves.filter((half) => !isEmptyRange(half))) {
+      for (const reverse of [false, true]) {
+        for (const { key } of await firstRows(this.#store, { ...boundsOf(range), reverse, limit: SAMPLED_KEYS })) {
+          const shown = this.#decodedKey(key);
+          if (shown !== undefined) keys.push(Buffer.from(shown).toString());
+        }
+      }
+    }
+    return keys;
   }
 
   /** Returns the id of a key that is written as on the command line. @throws NokvError NOKV_INVALID */
@@ -229,9 +252,13 @@ export class CollectionTable implements Table {
 
   /** Returns undefined for a key that does not have the encoding of the place. */
   decodedKeyText({ key }: Pick<StoredRow, 'key'>): string | undefined {
+    const shown = this.#decodedKey(key);
+    return shown && (this.view.isKeyJson ? jsonKeyText(shown) : readableKey(shown));
+  }
+
+  #decodedKey(key: Uint8Array): Uint8Array | undefined {
     try {
-      const shown = this.view.shownRow({ key, value: key, expiresAt: 0 }, true).key;
-      return this.view.isKeyJson ? jsonKeyText(shown) : readableKey(shown);
+      return this.view.shownRow({ key, value: key, expiresAt: 0 }, true).key;
     } catch {
       return undefined;
     }

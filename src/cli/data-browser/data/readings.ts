@@ -85,3 +85,20 @@ export async function storedReading(text: string, probe: Probe): Promise<string>
   const json = strictJson(text);
   return valueOf(json) === undefined && readings.at(-1)?.type === TEXTS ? JSON.stringify(text) : json;
 }
+
+/**
+ * Like `storedReading`, for the key of a new row. `samples` are the JSON of some stored keys. Unlike a range, this tells
+ * numbers from bigints, because an application that asks for one does not get the other.
+ */
+export async function newKeyReading(
+  text: string,
+  hasKey: (json: string) => Promise<boolean>,
+  samples: readonly string[],
+): Promise<string> {
+  const readings = readingsOf(text).map(({ json }) => json);
+  for (const json of readings) if (await hasKey(json)) return json;
+  const typeOf = (json: string): string => Object.prototype.toString.call(valueOf(json)?.[0]);
+  const types = new Set(samples.map(typeOf));
+  const strict = strictJson(text);
+  return [strict, ...readings].find((json) => types.has(typeOf(json))) ?? strict;
+}

@@ -258,7 +258,7 @@ export interface Space {
     readonly bytes: number;
     readonly note: string;
   }[];
-  readonly actions: readonly { readonly action: string; readonly returns_bytes: number }[];
+  readonly actions: readonly { readonly action: string; readonly returns_bytes: number; readonly note: string }[];
 }
 
 /** What `doctor` knows. */

@@ -87,9 +87,9 @@ export function DiskUse({ space }: { readonly space: Space }): JSX.Element {
           ))}
         </tbody>
       </table>
-      {actions.map(({ action, returns_bytes: bytes }) => (
+      {actions.map(({ action, returns_bytes: bytes, note }) => (
         <p class="soft">
-          <code>nokv {action}</code> would free {bytesText(bytes)}.
+          <code>nokv {action}</code> would free {bytesText(bytes)} ({note}).
         </p>
       ))}
     </>
