@@ -9,7 +9,7 @@ export default class ClusterDown extends InspectingCommand<typeof ClusterDown> {
   static override summary = 'Stop a local cluster and delete all its data.';
   static override description =
     'Workdirs outside --home are kept. So are the file of `cluster up --config`, and the workdirs that already held data at that time. ' +
-    'If a store of that file is kept, PD is kept too, so that the file can start them again.';
+    'If a store of that file is kept, all other stores and PD are kept too, so that the file can start the cluster again.';
   static override examples = [
     '<%= config.bin %> cluster down --yes',
     '<%= config.bin %> cluster down --yes --home ./five',
@@ -35,7 +35,7 @@ export default class ClusterDown extends InspectingCommand<typeof ClusterDown> {
     const workdirs = cluster.isFromFile ? cluster.existingWorkdirs : [];
     if (workdirs.length > 0) {
       this.caution(
-        `the workdirs that lie outside --home or are older than the cluster, and the PD of such stores, are kept: ${workdirs.join(', ')}`,
+        `the workdirs that lie outside --home or are older than the cluster, and with such a store all others, are kept: ${workdirs.join(', ')}`,
       );
       this.note('the same file starts them again if all workdirs are kept; for a new cluster, move them aside first');
     }

@@ -74,15 +74,15 @@ const liesInOwnFolder = (fs: Fs, home: string, { name, workdir }: HomeNode): boo
   isInside(fs.join(home, name), pathSeenFrom(home, workdir));
 
 /**
- * Returns the nodes whose workdirs `removeCluster` keeps. If a store of the user's file keeps its data, so do the PD
- * members, because `cluster up` starts that file again only if no workdir is empty.
+ * Returns the nodes whose workdirs `removeCluster` keeps. If a store of the user's file keeps its data, so do all other
+ * nodes, because `cluster up` starts that file again only if no workdir is empty.
  */
 export function keptNodes(fs: Fs, home: string, nodes: readonly HomeNode[]): readonly HomeNode[] {
   const foreign = foreignWorkdirs(fs, home, nodes);
   const kept = nodes.filter((node) => foreign.includes(node.workdir) && !liesInOwnFolder(fs, home, node));
-  const keepsPd =
+  const keepsAll =
     isFromFile(fs, home) && kept.some(({ kind, workdir }) => kind === 'store' && !isEmptyWorkdir(workdir));
-  return nodes.filter((node) => kept.includes(node) || (keepsPd && node.kind === 'pd'));
+  return keepsAll ? nodes : kept;
 }
 
 /** Returns the nodes whose workdirs `removeCluster` deletes, by themselves or with the folder of the node. */

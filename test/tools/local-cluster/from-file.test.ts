@@ -316,6 +316,19 @@ it('keeps PD with the stores outside the home folder, so that the same file star
   expect(await cluster.down(0)).toEqual([]);
 });
 
+it('keeps the stores in the home folder with one outside, so that the cluster starts again whole', async () => {
+  const workdirs = [join(root, 'store-1'), join(home, 'node-2', 'data')];
+  const { stores } = goForm(ports.slice(0, 2), {}) as { stores: object[] };
+  write({ stores: stores.map((store, i) => ({ ...store, work_dir: workdirs[i] })) });
+  for (let round = 0; round < 2; round++) {
+    await (await up()).down(0);
+    expect(workdirs.filter((workdir) => existsSync(join(workdir, 'MODE.json')))).toEqual(workdirs);
+  }
+  const cluster = await up();
+  rmSync(join(root, 'store-1'), { recursive: true });
+  expect(await cluster.down(0)).toEqual([]);
+});
+
 it('deletes nothing outside the home folder through a link', async () => {
   write({ store_work_dir_template: join(home, 'stores', '{id}') });
   const cluster = await up();
