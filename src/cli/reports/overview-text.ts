@@ -7,13 +7,13 @@ import { fieldLines } from '../format/fields.js';
 
 /** `freeBytes` is the free space of the file system, or null if it is unknown. */
 export function overviewLines(overview: WorkdirOverview, freeBytes: number | null): string[] {
-  const { rows, totalBytes, format, newestFormat, mode, encryption } = overview;
+  const { rows, totalBytes, format, mode, encryption } = overview;
   const free = freeBytes === null ? '' : ` (${formatBytes(freeBytes)} free)`;
   return fieldLines([
     ['rows', rows && rowsText(rows)],
     ['collections', typeof rows === 'object' ? collectionsText(rows) : undefined],
     ['size', `${formatBytes(totalBytes)} on disk${free}`],
-    ['format', format === undefined ? undefined : formatText(format, newestFormat)],
+    ['format', format === undefined ? undefined : formatText(format, overview)],
     ['mode', mode && modeText(mode)],
     ['encrypted', encryption && `key ${encryption.key_id}, data key ${encryption.data_key_id}`],
     ['in use', useText(overview)],
@@ -31,8 +31,9 @@ function collectionsText({ collectionKeys, isExact }: RowCount): string | undefi
   return `${isExact ? '' : 'about '}${formatCountOf(collectionKeys, 'stored key')}, including index entries`;
 }
 
-function formatText(format: number, newest: number): string {
-  return format < newest ? `${format} (the newest is ${newest})` : String(format);
+function formatText(format: number, { newestFormat: newest, walFormat }: WorkdirOverview): string {
+  if (format < newest) return `${format} (the newest is ${newest})`;
+  return walFormat > format ? `${format}, with a WAL of format ${walFormat}` : String(format);
 }
 
 function modeText({ mode, storeId, clusterId }: Mode): string {

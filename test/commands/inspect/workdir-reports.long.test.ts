@@ -74,6 +74,11 @@ describe('the reports', () => {
     `);
   });
 
+  it('stats names the format of the WAL where it is newer than that of the workdir', async () => {
+    await (await open(workdir)).close();
+    expect(await shown(Stats)).toMatch(/^format +5, with a WAL of format 6$/m);
+  });
+
   it('stats names the process that has the workdir open, and marks an estimate', async () => {
     const db = await open(workdir);
     try {

@@ -8,10 +8,11 @@ import type { Env } from '../../../base/env.js';
 import { NokvError } from '../../../base/errors.js';
 import { MIB } from '../../../base/limits.js';
 import { FORMAT_VERSION } from '../../../base/record-log/format-version.js';
+import { decodeLogHeader, LOG_HEADER_BYTES, MAGIC_WAL } from '../../../base/record-log/record-log.js';
 import { COLLECTIONS_MARK, splitCollectionKey } from '../../../base/rows/collection-key.js';
 import { type Db, openDb } from '../../../engine/db.js';
 import { estimateRange } from '../../../engine/estimate/range-estimate.js';
-import { LOCK_NAME } from '../../../engine/files/file-names.js';
+import { LOCK_NAME, walName } from '../../../engine/files/file-names.js';
 import { type Mode, readMode, STANDALONE } from '../../../engine/files/mode-file.js';
 import { sumOfStoredBytes } from '../../../engine/files/workdir-files.js';
 import { type Inspection, openInspection } from '../../../engine/inspect/open-inspection.js';
@@ -37,6 +38,8 @@ export interface WorkdirOverview extends Pick<WorkdirSurvey, 'state' | 'holder' 
   readonly rows: RowCount | 'corrupt' | undefined;
   /** Undefined if the header of the manifest cannot be read. */
   readonly format: number | undefined;
+  /** The highest format among the readable segments of the WAL, or 0. It may be above that of the workdir. */
+  readonly walFormat: number;
   /** The newest format that this release writes. */
   readonly newestFormat: number;
   /** Undefined if the mode file cannot be read. */
@@ -73,6 +76,7 @@ export async function readOverview(workdir: string): Promise<WorkdirOverview> {
       ...usageOf(inspection),
       totalBytes: sumOfStoredBytes(inspection.files),
       format: inspection.manifest.header?.formatVersion,
+      walFormat: walFormatOf(inspection),
       newestFormat: FORMAT_VERSION,
       mode,
       encryption: keyIdsOf(inspection),
@@ -81,6 +85,25 @@ export async function readOverview(workdir: string): Promise<WorkdirOverview> {
   } finally {
     inspection.close();
   }
+}
+
+function walFormatOf({ fs, workdir, version }: Inspection): number {
+  const formats = [...version.wals.keys()].map((fileNumber) => {
+    try {
+      const file = fs.open(fs.join(workdir, walName(fileNumber)), 'read');
+      try {
+        const bytes = new Uint8Array(LOG_HEADER_BYTES);
+        return decodeLogHeader(bytes, file.read(bytes, 0, bytes.length, 0), MAGIC_WAL, file.path).formatVersion;
+      } finally {
+        file.close();
+      }
+    } catch (error) {
+      // A flush may have removed the segment. The findings of `nokv stats` report a corrupt one.
+      if (error instanceof NokvError) return 0;
+      throw error;
+    }
+  });
+  return Math.max(0, ...formats);
 }
 
 /** Returns the process that the LOCK file names, and whether it runs or how it has ended. */
