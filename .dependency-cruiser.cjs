@@ -122,7 +122,7 @@ const ENGINE_EXPORTS = {
       stats unlock-workdir`,
   async: 'async-read disk-reads read-gate',
   changes: 'place',
-  compaction: 'gc-picker',
+  compaction: 'gc-picker merge-progress',
   concurrency: 'attempts wait-lines',
   copy: 'directory-calls sync-logs',
   core: 'backup-log-stats nothing-written',
@@ -192,7 +192,7 @@ const ENGINE_EXPORTS_FOR = {
     '.': 'rewrite-files',
     copy: 'table-in-memory',
     files: 'read-only-fs',
-    inspect: `key-history large-value lost-range-findings manifest-report space-report stored-entry
+    inspect: `collection-sizes key-history large-value lost-range-findings manifest-report space-report stored-entry
       table-report value-log-report wal-report workdir-stats`,
     iterators: 'value-memory',
     sst: 'size-samples',

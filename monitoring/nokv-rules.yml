@@ -283,7 +283,7 @@ groups:
           severity: critical
         annotations:
           summary: 'The disk of node {{ $labels.instance }} is full'
-          description: 'Free or add disk space, or move the replicas away with "nokv stores drain".'
+          description: 'Free or add disk space, or move the replicas away with "nokv stores drain". "nokv space --cluster" names the command that would free most.'
       - alert: NokvDiskErrors
         expr: nokv_alarm{kind="disk-error"} > 0
         labels:

@@ -89,7 +89,8 @@ export class NokvError extends Error {
 
 const DEFAULT_HINTS: Readonly<Record<NokvErrorCode | 'NOKV_DUPLICATE', string>> = {
   NOKV_IO: 'Check the disk and the permissions of the named path; reopen the workdir afterwards',
-  NOKV_NO_SPACE: 'Free space on the file system; writes resume by themselves when one succeeds',
+  NOKV_NO_SPACE:
+    'Free space on the file system; "nokv space" names the command that would free most. Writes resume by themselves',
   NOKV_CORRUPTION: 'Run "nokv check" for the full extent, "nokv repair" to save the rest',
   NOKV_FORMAT: 'Use the version of nokv that wrote this workdir, or a newer one',
   NOKV_MODE: 'Open the workdir in the mode it is in, or finish its migration',

@@ -26,6 +26,8 @@ export const VERSIONS = {
       encryptionRule: 4,
       /** A new defined collection defaults to the encoding `object`, which release 0.10.0 cannot read. */
       objectRows: 5,
+      /** A store inspects its workdir on request. A caller checks the newest version that the one store supports. */
+      inspections: 5,
       /** A store may confirm PD's leader itself, by asking another member of PD, the witness, for its term. */
       timestampWitness: 5,
       /** A get may carry the term of the follower in its sender's process, which saves the leader a ReadIndex. */

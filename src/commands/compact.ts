@@ -18,9 +18,10 @@ import {
   totalLines,
 } from '../cli/reports/cluster-compaction.js';
 import { watchedGarbageText } from '../cli/reports/segment-table.js';
+import { followMerge } from '../engine/compaction/merge-progress.js';
 import type { Db } from '../engine/db.js';
 import { CLUSTER } from '../engine/files/mode-file.js';
-import { rewriteFiles } from '../engine/rewrite-files.js';
+import { followRewrite, rewriteFiles } from '../engine/rewrite-files.js';
 import type { Stats } from '../engine/stats.js';
 import { openWorkdir } from '../library/embedded/open-workdir.js';
 import type { RequestWriter } from '../library/multi-process/member/request-writer.js';
@@ -116,24 +117,23 @@ export default class Compact extends BaseCommand<typeof Compact> {
     const range = this.#range();
     const { ClusterAdmin } = await import('../library/client/admin/cluster-admin.js');
     let progress: Progress | undefined;
-    let phase = 'starting';
+    let [phase, hasPercent] = ['starting', false];
     const outcomes = await ClusterAdmin.fromFlags(this.flags)
       .compact({
         storeId: this.flags.store,
         range,
         signal: this.signal,
         onStore: ({ storeId }, index, count) => {
-          phase = 'starting';
+          [phase, hasPercent] = ['starting', false];
           progress = new Progress({
             label: `Compacting store ${storeId} (${index + 1} of ${count})`,
-            format: (bytes) => `${formatBytes(bytes)} read`,
-            detail: () => phase,
+            format: (percent) => (hasPercent ? `${percent}%, ${phase}` : phase),
             isQuiet: this.flags.quiet,
           });
         },
-        onProgress: ({ state, readBytes }) => {
-          phase = state;
-          progress?.update(readBytes);
+        onProgress: ({ state, percent }) => {
+          [phase, hasPercent] = [state, percent !== undefined && state !== 'raft log'];
+          progress?.update(percent ?? 0);
         },
         onOutcome: (outcome) => {
           progress?.stop();
@@ -181,7 +181,7 @@ export default class Compact extends BaseCommand<typeof Compact> {
       await unlessAborted(db.flush(), this.signal);
       // The stats count only the values of tables as live, so they know the garbage only after the flush.
       const garbage = start.value_log.bytes - keptValueBytes(await this.#stats(db));
-      await this.#compact(db, start);
+      await this.#compact(db);
       const summary = summaryOf(start, await this.#stats(db), performance.now() - startMs);
       summary.before.value_log_garbage_bytes = garbage;
       await this.#print(summary);
@@ -199,14 +199,16 @@ export default class Compact extends BaseCommand<typeof Compact> {
     return unlessAborted(writer.call('stats', undefined), this.signal);
   }
 
-  async #compact(db: Db, start: Stats): Promise<void> {
+  async #compact(db: Db): Promise<void> {
     const { signal } = this;
     const progress = await startProgress({
       label: 'Compacting',
-      format: (bytes) => `${formatBytes(bytes)} read`,
+      format: (share) => `${Math.floor(100 * share)}%`,
       isQuiet: this.flags.quiet,
     });
-    const poll = setInterval(() => progress.update(workSince(start, db.stats(), 'bytes_read')), POLL_MS);
+    const merge = followMerge(() => db.parts.tree.current.version.levels);
+    const shareDone = this.flags.rewrite ? followRewrite(db.parts) : () => merge.shareDone();
+    const poll = setInterval(() => progress.update(shareDone()), POLL_MS);
     try {
       await unlessAborted(this.flags.rewrite ? rewriteFiles(db) : db.compact(), signal);
     } finally {

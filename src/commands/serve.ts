@@ -144,7 +144,8 @@ export default class Serve extends BaseCommand<typeof Serve> {
   override async run(): Promise<void> {
     this.reloadOnHangup();
     const [{ serve }, options] = await Promise.all([import('../server/store/serve.js'), this.#options()]);
-    const node = await serve(options);
+    const { inspectInThread } = await import('../tools/diagnose/inspect/inspection-thread.js');
+    const node = await serve({ ...options, inspector: inspectInThread });
     keepRequestsYoung();
     leaveRoomForBuffers();
     const { storeId, workdir } = options;

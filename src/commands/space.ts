@@ -1,72 +1,103 @@
-import { formatBytes, formatDuration, formatPercent } from '../base/text/units.js';
+import { accessArguments } from '../base/text/access-arguments.js';
+import { shellWord } from '../base/text/shell-word.js';
 import { InspectingCommand } from '../cli/command/inspecting-command.js';
-import { workdirFlag } from '../cli/flags/common-flags.js';
-import { right } from '../cli/format/table.js';
+import { targetFlags } from '../cli/flags/common-flags.js';
+import type { Table } from '../cli/format/table.js';
+import { findingLines } from '../cli/reports/findings-text.js';
 import { watchedGarbageText } from '../cli/reports/segment-table.js';
-import { keptHistoryOf } from '../tools/diagnose/inspect/kept-history.js';
-import { readSpace } from '../tools/diagnose/inspect/workdir.js';
+import {
+  actionsTable,
+  adviceLines,
+  categoriesTable,
+  collectionsTable,
+  LABEL_WIDTH,
+  storesTable,
+  totalLines,
+} from '../cli/reports/space-text.js';
+import { errorOfStores, failureLine, type StoreReports, storeReportsOf } from '../cli/reports/store-failures.js';
+import { readSpace, type WorkdirSpace } from '../tools/diagnose/inspect/workdir-space.js';
+import { inspectorEnv } from '../tools/diagnose/inspect/workdir.js';
+import { summedSpace } from '../tools/diagnose/summed-space.js';
 
-type Report = Awaited<ReturnType<typeof readSpace>> & { history_window_ms?: number };
+type ClusterSpace = Omit<WorkdirSpace, 'workdir' | 'free_bytes' | 'findings'> & StoreReports<WorkdirSpace>;
 
 export default class Space extends InspectingCommand<typeof Space> {
   static override summary = 'Show disk usage by category, and how to reclaim space.';
   static override description =
-    'The categories add up to the exact size of the directory. The command reads every table once. It opens the workdir read-only, ' +
-    'so the workdir may be in use. For a store, it also shows how much of the space the history window of the cluster keeps.';
+    'The categories add up to the exact size of the directory. The command also lists the largest collections, and names the ' +
+    'command that would free most. It reads every table once. It opens the workdir read-only, so the workdir may be in use. For a ' +
+    'store, it also shows how much of the space the history window of the cluster keeps.\n\n' +
+    'With --cluster, each store measures its own workdir while it keeps serving. That needs the role monitor, and for the names of ' +
+    'collections also read access to all keys. See docs/operations/disk-space.md.';
   static override examples = [
     '<%= config.bin %> space --workdir ./data',
     '<%= config.bin %> space --workdir ./data --json',
+    '<%= config.bin %> space --cluster 127.0.0.1:20170',
   ];
-  static override flags = { workdir: workdirFlag };
+  static readonly prefersWorkdir = true;
+  static override flags = targetFlags;
 
-  override async run(): Promise<Report> {
-    const kept = await keptHistoryOf(this.flags.workdir);
+  override run(): Promise<WorkdirSpace | ClusterSpace> {
+    const { workdir } = this.flags;
+    return workdir === undefined ? this.#runOnCluster() : this.#runOnWorkdir(workdir);
+  }
+
+  async #runOnWorkdir(workdir: string): Promise<WorkdirSpace> {
     const report = await this.withProgress({ label: 'Measuring' }, (onProgress) =>
-      readSpace(this.flags.workdir, kept, { signal: this.signal, onProgress }),
+      readSpace(inspectorEnv(), workdir, { signal: this.signal, onProgress }),
     );
-    const { total_bytes: total, free_bytes: free } = report;
-    await this.text(
-      `TOTAL ON DISK  ${formatBytes(total)} (${total} bytes), ` + `free ${free === null ? '-' : formatBytes(free)}`,
-    );
-    if (kept !== undefined) {
-      const { history_bytes: bytes = 0 } = report;
-      await this.paragraph(
-        `HISTORY        ${formatBytes(bytes)} (${formatPercent(bytes, total)}) for a window of ${formatDuration(kept.windowMs)}; ` +
-          '"nokv cluster history" changes it',
-        'TOTAL ON DISK  '.length,
-      );
-    }
-    await this.text('');
-    await this.table(
-      ['WHAT', right('SIZE'), right('SHARE'), ''],
-      report.categories
-        .filter(({ bytes }) => bytes > 0)
-        .map(({ category, bytes, note }) => [
-          category.replaceAll('_', ' '),
-          formatBytes(bytes),
-          formatPercent(bytes, total),
-          note,
-        ]),
-    );
-    await this.#showActions(report);
+    await this.#print(report);
     await this.showFindings(report.findings);
-    return kept === undefined ? report : { ...report, history_window_ms: kept.windowMs };
+    return report;
+  }
+
+  async #runOnCluster(): Promise<ClusterSpace> {
+    const { inspectCluster } = await import('../tools/diagnose/cluster-inspector.js');
+    const outcome = await this.withProgress({ label: 'Measuring' }, (onProgress) =>
+      inspectCluster(this.flags, { signal: this.signal, onProgress }, (inspector) => inspector.space()),
+    );
+    const { answers, failures } = outcome;
+    const sum = summedSpace(answers.map(({ report }) => report));
+    if (answers.length > 0) await this.#print(sum, storesTable(answers));
+    const problems = answers.flatMap(({ storeId, report }) => {
+      // A running store nearly always has a log with an incomplete end, and files that it is about to add or remove.
+      const lasting = report.findings.filter(({ kind }) => kind !== 'tail' && kind !== 'orphan');
+      return findingLines(lasting, 'auto', process.stdout.isTTY).map((line) => `store ${storeId}: ${line}`);
+    });
+    problems.push(...failures.map(failureLine));
+    if (problems.length > 0 && answers.length > 0) await this.text('');
+    for (const line of problems) await this.paragraph(line, 2);
+    const error = errorOfStores(outcome);
+    await this.output.flush();
+    if (error !== undefined) this.failWith(error);
+    const { workdir: _, free_bytes: _free, findings: _findings, ...totals } = sum;
+    return { ...totals, ...storeReportsOf(outcome) };
+  }
+
+  /** `stores` is given for the sum over a cluster. */
+  async #print(report: WorkdirSpace, stores?: Table): Promise<void> {
+    for (const line of totalLines(report, stores !== undefined)) await this.paragraph(line, LABEL_WIDTH);
+    await this.text('');
+    await this.sections([stores ?? [], categoriesTable(report), collectionsTable(report)]);
+    await this.#showActions(report);
   }
 
   /** Shows the actions that return space, and says why garbage stays. */
-  async #showActions(report: Report): Promise<void> {
-    const { actions, findings, watched_garbage_bytes: watched } = report;
+  async #showActions(report: WorkdirSpace): Promise<void> {
+    const { findings, watched_garbage_bytes: watched } = report;
+    const actions = actionsTable(report);
     await this.text('');
     if (watched !== undefined) {
       await this.paragraph(watchedGarbageText(watched), 0);
-      if (actions.every(({ returns_bytes: bytes }) => bytes === 0)) return;
+      if (actions.rows.length === 0) return;
       await this.text('');
     }
-    const shown = actions.filter(({ returns_bytes: bytes }) => bytes > 0);
-    if (shown.length === 0) return this.explainEmpty('There is no space to reclaim.', findings);
-    await this.table(
-      ['ACTION', right('RETURNS'), ''],
-      shown.map(({ action, returns_bytes: bytes, note }) => [action, formatBytes(bytes), note]),
-    );
+    if (actions.rows.length === 0) return this.explainEmpty('There is no space to reclaim.', findings);
+    const { workdir = '', cluster } = this.flags;
+    const target = {
+      workdir: `--workdir ${shellWord(workdir)}`,
+      cluster: `--cluster ${cluster === undefined ? 'HOST:PORT' : shellWord(cluster) + accessArguments(this.flags)}`,
+    };
+    await this.sections([actions, adviceLines(report, target)]);
   }
 }

@@ -20,3 +20,14 @@ export async function rewriteFiles(db: { parts: DbParts; compact(): Promise<void
   const pick = (): CompactionPlan | undefined => background.compactionRunner.pickOldFiles(fileNumberEnd);
   await background.compactAll(pick);
 }
+
+/** Returns a function that tells which share of the present tables and values has been rewritten since, from 0 to 1. */
+export function followRewrite({ tree }: DbParts): () => number {
+  const fileNumberEnd = tree.nextFileNumber();
+  const bytesLeft = (): number => {
+    const files = tree.current.version.levels.flat().flatMap((table) => [table, ...table.valueLog]);
+    return files.reduce((sum, { fileNumber, bytes }) => sum + (fileNumber < fileNumberEnd ? bytes : 0), 0);
+  };
+  const totalBytes = bytesLeft();
+  return () => (totalBytes === 0 ? 0 : Math.max(0, 1 - bytesLeft() / totalBytes));
+}

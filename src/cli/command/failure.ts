@@ -121,7 +121,8 @@ function nokvErrorOf(error: unknown): NokvError | undefined {
  * The library's general hints address a program that keeps running. These replace them for a command, which has ended.
  */
 const COMMAND_HINTS: Readonly<Partial<Record<NokvErrorCode, string>>> = {
-  NOKV_NO_SPACE: 'Free space on the file system, and run the command again',
+  NOKV_NO_SPACE:
+    'Free space on the file system, and run the command again. For a database, "nokv space" names the command that would free most',
   NOKV_IO: 'Check the disk and the permissions of the named path, and run the command again',
   NOKV_BUSY: 'Wait a moment, and run the command again',
   NOKV_CLOSED: 'Run the command again',

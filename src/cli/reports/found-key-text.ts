@@ -5,7 +5,7 @@ import { formatBytes } from '../../base/text/units.js';
 import type { KeyHistory } from '../../engine/inspect/key-history.js';
 import type { FoundVersion } from '../../tools/diagnose/inspect/find-key.js';
 import type { KeyInCluster } from '../../tools/diagnose/inspect/key-in-cluster.js';
-import { formatKey, formatRange, type KeyFormat } from '../format/key-format.js';
+import { formatRange, type KeyFormat } from '../format/key-format.js';
 import { type Column, right, type Row } from '../format/table.js';
 
 const ANSWERS: Readonly<Record<KeyHistory['reader_sees'], string>> = {
@@ -59,7 +59,7 @@ function originText({ how, at_ms: at, from_tables: from }: NonNullable<FoundVers
   return `${how} ${formatTime(at)}${source}`;
 }
 
-export function clusterLines(cluster: KeyInCluster, format: KeyFormat): string[] {
+export function clusterLines(cluster: KeyInCluster, showKey: (key: Uint8Array) => string): string[] {
   const { region, locks, raft_log: changes, store_id: store } = cluster;
   const where =
     region === null
@@ -68,7 +68,7 @@ export function clusterLines(cluster: KeyInCluster, format: KeyFormat): string[]
   return [
     where,
     ...locks.map((lock) => {
-      const primary = formatKey(lock.primary_key, format, process.stdout.isTTY);
+      const primary = showKey(lock.primary_key);
       const until = formatTime(lock.overdue_at_ms);
       const transaction = `transaction ${lock.start}, ${lock.outcome}; primary ${primary}`;
       return `lock     ${lock.family}: ${lock.kind} of ${transaction}, overdue from ${until}`;

@@ -82,6 +82,9 @@ const NO_USERS = refused('NOKV_INVALID', 'Cannot manage users: the cluster has n
   hint: 'Start all nodes with --secret-file; see docs/operations/security.md',
 });
 
+/** The service of a store's node answers the `inspect` call before it reaches the store. */
+const NO_INSPECTOR = refused('NOKV_INVALID', 'Cannot inspect this node: only the stores of "nokv serve" can be');
+
 function newHandlers(host: RequestRouterHost, router: RequestRouter): Handlers {
   const { clock, regions, admin, clockExchange } = host;
 
@@ -112,6 +115,7 @@ function newHandlers(host: RequestRouterHost, router: RequestRouter): Handlers {
     recover: (call) => host.recovery.handle(call),
     compact: (call, _request, _peer, isGone = () => false) =>
       host.stoppedReply() ?? host.compaction.handle(call, isGone),
+    inspect: () => NO_INSPECTOR,
     access: () => NO_USERS,
     // Requests that the store forwards to PD.
     timestamp: (call) => forwardAllocation(regions.timestamps, call),

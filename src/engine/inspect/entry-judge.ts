@@ -15,7 +15,9 @@ import { RangeTombstones } from '../range-tombstones.js';
 import type { History } from '../read-state/snapshot.js';
 import { sumOfBytes } from '../sst/table-meta.js';
 import type { TableReader } from '../sst/table-reader.js';
+import { LevelCursor } from '../tree/level-cursor.js';
 import { pointerFileNumber, pointerLength } from '../value-pointer.js';
+import { CollectionSizes } from './collection-sizes.js';
 import type { Inspection } from './open-inspection.js';
 import { memtableOf, tombstonesOfLog } from './wal-entries.js';
 import type { WalInspection } from './wal-inspection.js';
@@ -32,6 +34,7 @@ export interface JudgedEntries {
   history: number;
   /** Bytes of value-log records that those entries point to. */
   historyValues: number;
+  readonly collections: CollectionSizes;
   /** Tables that are corrupt: nothing of them is judged. */
   readonly unreadable: Set<number>;
 }
@@ -64,6 +67,7 @@ function* judge(inspection: Inspection, unreadable: Set<number>, kept?: History)
     history: 0,
     historyValues: 0,
     liveValues: new Map(),
+    collections: new CollectionSizes(),
     unreadable,
   };
   const firstLogged = firstSeqOf(inspection.wals);
@@ -76,7 +80,7 @@ function* judge(inspection: Inspection, unreadable: Set<number>, kept?: History)
   const sources: EntryCursor[] = memtables.map((memtable) => memtable.newCursor());
   let merge: MergingCursor | undefined;
   try {
-    for (const table of tables) sources.push(openCursor(table));
+    for (const run of sortedRuns(inspection, tables)) sources.push(openCursor(run));
     merge = new MergingCursor(sources);
     const judge = new EntryJudge(sums, tombstones, firstLogged, inspection.env.clock.nowMs(), kept);
     const entries = tables.reduce((sum, { meta }) => sum + meta.entries, 0);
@@ -107,8 +111,22 @@ function keepUnjudgedValues(
   }
 }
 
-function openCursor(table: TableReader): EntryCursor {
-  return table.newCursor({ fillCache: false });
+/** Groups the tables into runs that are sorted and disjoint: each table of L0, and each other level. */
+function sortedRuns({ version }: Inspection, tables: readonly TableReader[]): TableReader[][] {
+  const readers = new Map(tables.map((table) => [table.meta.fileNumber, table]));
+  const [first = [], ...rest] = version.levels.map((metas) =>
+    metas.flatMap((one) => readers.get(one.fileNumber) ?? []),
+  );
+  return [...first.map((table) => [table]), ...rest];
+}
+
+/** The cursor keeps the index of only one table in memory, so a large workdir takes little more than a small one. */
+function openCursor(run: readonly TableReader[]): EntryCursor {
+  const metas = run.map(({ meta }) => meta);
+  return new LevelCursor(metas, (index) => {
+    run[index - 1]?.dropIndex();
+    return (run[index] as TableReader).newCursor({ fillCache: false });
+  });
 }
 
 class EntryJudge {
@@ -160,12 +178,15 @@ class EntryJudge {
       isShadowed ||
       (expiresAt !== NO_EXPIRY && expiresAt <= this.#nowMs) ||
       this.#tombstones.covers(keyBytes, keyStart, keyLength, version, seq, SEQ_MAX, SEQ_MAX);
+    const valueBytes =
+      kind === KIND_VALUE_POINTER ? pointerLength(entry.valueBytes, entry.valueStart) : entry.valueLength;
+    this.#sums.collections.add(this.#key, keyLength + valueBytes, kind !== KIND_DELETE && !isHidden);
     if (kind === KIND_DELETE) this.#sums.tombstones += bytes;
     else if (isHidden) this.#sums.old += bytes;
     else return this.#addLive(entry, bytes);
     if (!isReachable || !this.#isHistory(entry)) return;
     this.#sums.history += bytes;
-    if (kind === KIND_VALUE_POINTER) this.#sums.historyValues += pointerLength(entry.valueBytes, entry.valueStart);
+    if (kind === KIND_VALUE_POINTER) this.#sums.historyValues += valueBytes;
   }
 
   /**

@@ -104,6 +104,15 @@ interface Found {
   readonly at?: number;
 }
 
+/** The entries to take from each table. A key that is written constantly may have more of them than fit in memory. */
+interface Selection {
+  readonly countMax: number;
+  /** Default: any version. */
+  readonly version?: number | undefined;
+  /** The number of entries that were passed over. */
+  leftOut: number;
+}
+
 interface TableOrigin {
   /** "flush", "compaction l0-runs", "ingest", "replace": the reason of the edit that named the table first. */
   readonly how: string;
@@ -140,7 +149,8 @@ export class KeyFinder {
   find(family: number, key: Uint8Array, versionsMax: number): KeyHistory | undefined {
     const ekey = encodeKey(family, key);
     const gaps: Gap[] = [];
-    const found = this.#collect(ekey, gaps);
+    const selection = { countMax: versionsMax, leftOut: 0 };
+    const found = this.#collect(ekey, gaps, selection);
     if (found.length === 0 && gaps.length === 0) return undefined;
     const versions = this.#describe(found, ekey, versionsMax);
     const newest = versions.find(({ state }) => state !== 'cut');
@@ -151,26 +161,26 @@ export class KeyFinder {
       family: familyName(family),
       reader_sees: isLost || isUnreadable ? 'unknown' : answer,
       versions,
-      versions_left_out: found.length - versions.length,
+      versions_left_out: found.length + selection.leftOut - versions.length,
     };
   }
 
   /**
-   * Returns all versions of a key, newest first, including hidden ones. `value` is absent for a delete and for an
-   * unreadable value.
+   * Returns the value of the newest entry of a key, or of the one with `version`, even if it is hidden. It is undefined
+   * for a delete and for an unreadable value.
    */
-  values(family: number, key: Uint8Array): { readonly version: number; value?: Uint8Array }[] {
-    return this.#collect(encodeKey(family, key), []).map(({ kind, version, value }) => {
-      if (kind === KIND_DELETE || kind === KIND_RANGE_DELETE) return { version };
-      if (kind !== KIND_VALUE_POINTER) return { version, value };
-      let read: Uint8Array | undefined;
-      this.#inspection.findings.attempt(() => (read = this.#sources.valueLog.read(value, 0)));
-      return read === undefined ? { version } : { version, value: read };
-    });
+  value(family: number, key: Uint8Array, version?: number): Uint8Array | undefined {
+    const entries = this.#collect(encodeKey(family, key), [], { countMax: 1, version, leftOut: 0 });
+    const found = entries.find((one) => one.version === (version ?? one.version));
+    if (found === undefined || found.kind === KIND_DELETE || found.kind === KIND_RANGE_DELETE) return undefined;
+    if (found.kind !== KIND_VALUE_POINTER) return found.value;
+    let read: Uint8Array | undefined;
+    this.#inspection.findings.attempt(() => (read = this.#sources.valueLog.read(found.value, 0)));
+    return read;
   }
 
   /** Newest first. */
-  #collect(ekey: Uint8Array, gaps: Gap[]): Found[] {
+  #collect(ekey: Uint8Array, gaps: Gap[], selection: Selection): Found[] {
     const found = this.#sources.wals.flatMap((wal) => entriesOfLog(wal, ekey));
     for (const { meta, level } of this.#sources.lost) {
       const { lower, upper } = meta;
@@ -178,13 +188,13 @@ export class KeyFinder {
     }
     for (const { table, level } of this.#sources.tables) {
       if (!isWithin(ekey, table.meta.lower, table.meta.upper)) continue;
-      found.push(...this.#entriesOfTable(table, level, ekey, gaps));
+      found.push(...this.#entriesOfTable(table, level, ekey, gaps, selection));
       found.push(...this.#rangeDeletesOf(table, level, ekey, gaps));
     }
     return found.sort((a, b) => b.version - a.version || b.seq - a.seq);
   }
 
-  #entriesOfTable(table: TableReader, level: number, ekey: Uint8Array, gaps: Gap[]): Found[] {
+  #entriesOfTable(table: TableReader, level: number, ekey: Uint8Array, gaps: Gap[], selection: Selection): Found[] {
     const { findings } = this.#inspection;
     const { meta } = table;
     const found: Found[] = [];
@@ -197,6 +207,10 @@ export class KeyFinder {
         };
         for (const entry of soundEntries(table, range, findings, onDamage)) {
           const { kind, seq, version, expiresAt, valueBytes, valueStart, valueLength } = entry;
+          if (found.length >= selection.countMax || version !== (selection.version ?? version)) {
+            selection.leftOut++;
+            continue;
+          }
           const value = valueBytes.slice(valueStart, valueStart + valueLength);
           const place = { table, level, block: entry.block, at: entry.blockOffset };
           found.push({ kind, seq, version, expiresAt, value, lower: ekey, ...place });

@@ -18,6 +18,7 @@ import type { History } from '../read-state/snapshot.js';
 import { sumOfBytes } from '../sst/table-meta.js';
 import { VALUE_LOG_HEADER_BYTES } from '../vlog/format.js';
 import { type CheckOptions, unusedFiles } from './check-workdir.js';
+import type { CollectionSize } from './collection-sizes.js';
 import { type JudgedEntries, judgeEntries } from './entry-judge.js';
 import type { Inspection } from './open-inspection.js';
 import { isManifestCut } from './salvage-sources.js';
@@ -50,6 +51,8 @@ export interface SpaceReport {
    * its segments.
    */
   readonly watched_garbage_bytes?: number;
+  /** The largest collections, largest first. Absent if there are none. */
+  readonly collections?: readonly CollectionSize[];
   readonly findings: readonly Finding[];
 }
 
@@ -85,6 +88,7 @@ export function reportOf(
   const watched = segments
     .filter(({ verdict }) => verdict === 'watched')
     .reduce((sum, { fileNumber }) => sum + (sums.garbage.get(fileNumber) ?? 0), 0);
+  const collections = judged.collections.largest();
   return {
     workdir: inspection.workdir,
     total_bytes: sumOfStoredBytes(inspection.files),
@@ -99,6 +103,7 @@ export function reportOf(
     actions: [...actionsOf(judged, sums, segments, ratio), ...lowerRatioAction(sums, segments, ratio)],
     ...(kept === undefined ? {} : { history_bytes: sums.history }),
     ...(watched === 0 ? {} : { watched_garbage_bytes: watched }),
+    ...(collections.length === 0 ? {} : { collections }),
     findings: inspection.findings.all,
   };
 }

@@ -18,6 +18,7 @@ import type { CompactionPlan, CompactionRunner } from '../background/compaction-
 import type { GarbageSizes } from '../compaction/garbage-job.js';
 import { diskBytes } from '../compaction/garbage.js';
 import type { SegmentReport } from '../compaction/gc-picker.js';
+import { followMerge } from '../compaction/merge-progress.js';
 import { LAST_LEVEL, tablesOf } from '../compaction/score.js';
 import { rangesMeet } from '../encoded-ranges.js';
 import type { Options } from '../options.js';
@@ -41,6 +42,8 @@ interface Db {
 
 export class OnlineCompaction {
   phase: 'tables' | 'value log' = 'tables';
+  /** Returns the share of the current phase that is done, from 0 to 1. */
+  shareDone = (): number => 0;
   /** The bytes of tables and values that the finished jobs have read. */
   readBytes = 0;
   /**
@@ -90,19 +93,30 @@ export class OnlineCompaction {
       this.#noteSegments();
       this.historyBytes = 0;
       const counted = new Set<number>();
+      const merge = followMerge(() => this.#levels(seqMax));
+      // The pass over the last level reads all that the merge leaves.
+      const mergeShare = merge.totalBytes / Math.max(1, merge.totalBytes + sumOfBytes(this.#levels(seqMax).flat()));
+      this.shareDone = () => mergeShare * merge.shareDone();
       await this.#runAll(pick, (plan, sizes) => {
         if (!this.#isFutile(plan, sizes)) return true;
         this.historyBytes = sizes.historyBytes;
         for (const { meta } of plan.inputs) counted.add(meta.fileNumber);
         return false;
       });
-      await this.#cleanLastLevel(counted);
+      await this.#cleanLastLevel(counted, mergeShare);
       this.#noteSegments();
       this.phase = 'value log';
+      this.shareDone = () => 0;
       await this.#collectValues();
       await parts.tree.remover.drained();
       if (this.lackingBytes === 0 || this.lackingBytes > lackedBytes / SIZE_MARGIN) return;
     }
+  }
+
+  /** Returns the tables of each level that the compaction is about. */
+  #levels(seqMax: number): TableMeta[][] {
+    const { levels } = this.#db.parts.tree.current.version;
+    return levels.map((tables) => tables.filter((table) => table.minSeq <= seqMax && this.#isInRange(table)));
   }
 
   #isInRange(table: TableMeta): boolean {
@@ -133,12 +147,18 @@ export class OnlineCompaction {
 
   /**
    * Measures each table of the last level once, in key order, and rewrites those that still have garbage. It skips
-   * those in `counted`.
+   * those in `counted`. `firstShare` is the share of the phase that is done before this pass.
    */
-  async #cleanLastLevel(counted: ReadonlySet<number>): Promise<void> {
+  async #cleanLastLevel(counted: ReadonlySet<number>, firstShare: number): Promise<void> {
     const { tree } = this.#db.parts;
     const { quarantined } = this.#runner.claims;
-    for (let from: Uint8Array = EMPTY_BYTES; ;) {
+    const tables = this.#levels(Infinity).at(-1) ?? [];
+    let from: Uint8Array = EMPTY_BYTES;
+    this.shareDone = () => {
+      const passed = tables.filter(({ upper }) => compareArrays(upper, from) < 0);
+      return firstShare + ((1 - firstShare) * sumOfBytes(passed)) / Math.max(1, sumOfBytes(tables));
+    };
+    for (;;) {
       const meta = tablesOf(tree.current.version, LAST_LEVEL).find(
         (table) => compareArrays(table.upper, from) > 0 && this.#isInRange(table),
       );
@@ -171,6 +191,13 @@ export class OnlineCompaction {
     const waiting = candidates()
       .filter(({ verdict }) => verdict === 'collect')
       .sort((a, b) => a.liveBytes - b.liveBytes);
+    const emptied = new Set(waiting.map(({ fileNumber }) => fileNumber));
+    const bytesLeft = (): number => {
+      const references = this.#db.parts.tree.current.version.levels.flat().flatMap(({ valueLog }) => valueLog);
+      return sumOfBytes(references.filter(({ fileNumber }) => emptied.has(fileNumber)));
+    };
+    const totalBytes = bytesLeft();
+    this.shareDone = () => (totalBytes === 0 ? 0 : Math.max(0, 1 - bytesLeft() / totalBytes));
     while (waiting.length > 0) {
       // A table may point into every segment, so emptying many at once saves rewrites. Their space returns only at the
       // end of the batch.

@@ -106,6 +106,10 @@ export class AccessGuard implements AccessControl {
     }
     if (call.kind === 'access') return this.#answerAccess(call);
     if (permissions.writable.isAll) return this.#service.handle(request, isGone, caller);
+    if (call.kind === 'inspect' && call.question.subject === 'space' && !permissions.readable.isAll) {
+      const question = { ...call.question, namesKeys: false };
+      return this.#service.handle({ ...request, call: { ...call, question } }, isGone, caller);
+    }
     if (call.kind === 'timestamp') {
       // PD would move its time up to `above`. A real version is behind PD's time, or will be after the next report of
       // its store. The witness is dropped too, because `amend` checks only confirmed timestamps against the bound.

@@ -86,6 +86,7 @@ const RULES: { readonly [C in Call as C['kind']]: Rule<C> } = {
     return caller.readable.isAll && onlyNotesBackup(record, call.merge) ? undefined : admin(call, caller);
   },
   view: monitor,
+  inspect: (call, caller) => monitor(call, caller) ?? readsInspected(call, caller),
   stores: (call, caller) => (call.step === 'look' ? monitor : admin)(call, caller),
   // Administration.
   access: admin,
@@ -142,6 +143,15 @@ export function isAdminAction(call: Call): boolean {
     default:
       return RULES[call.kind] === admin;
   }
+}
+
+/** The guard removes the names from the report of `space`. That of `find` has other keys, such as primary keys. */
+function readsInspected(call: Extract<Call, { kind: 'inspect' }>, caller: Permissions): Need | undefined {
+  const { question } = call;
+  if (question.subject === 'space') return undefined;
+  if (question.subject === 'find') return readsAll(call, caller);
+  const { family, ranges } = question;
+  return toRead(ranges.every((range) => hasRange(caller, caller.readable, { family, ...range })));
 }
 
 /** True if merging `other` records the next backup, and changes nothing else. */

@@ -29,6 +29,7 @@ import type { IdentityMessage, PeerMessage } from '../../cluster/rpc/messages/pe
 import type { LocalViews } from '../../cluster/rpc/node-views.js';
 import { isPdStore } from '../../cluster/rpc/pd-region.js';
 import type { StoreService, Transport } from '../../cluster/rpc/services.js';
+import { Inspections, type Inspector } from './inspections.js';
 
 export class NodeService implements StoreService, RecordHolder {
   readonly #env: Env;
@@ -37,6 +38,7 @@ export class NodeService implements StoreService, RecordHolder {
   readonly #cluster: ClusterState;
   readonly #search: IdentitySearch;
   readonly #localViews: LocalViews | undefined;
+  #inspections: Inspections | undefined;
   /** The new addresses of known stores that have not proved yet that they belong to this cluster, by store id. */
   readonly #unprovenAddresses = new Map<number, string>();
   /** True once PD has registered this store while the cluster still accepted stores without a key. */
@@ -49,6 +51,12 @@ export class NodeService implements StoreService, RecordHolder {
     this.#regions = regions;
     this.#cluster = cluster;
     this.#search = new IdentitySearch(env, regions, transport);
+  }
+
+  /** Lets callers inspect the workdir of the store. */
+  serveInspections({ db: { db } }: OpenedStore, inspector: Inspector): void {
+    const store = { workdir: db.workdir, encryption: db.parts.env.encryption };
+    this.#inspections = new Inspections(this.#env.clock, store, inspector);
   }
 
   get clusterId(): string {
@@ -158,6 +166,9 @@ export class NodeService implements StoreService, RecordHolder {
     const { call } = request;
     const { clock } = this.#env;
     if (call.kind === 'record') return answerRecordCall(this.#cluster, clock, call);
+    if (call.kind === 'inspect' && this.#inspections !== undefined) {
+      return this.#inspections.handle(call).then((reply) => this.#ownResponse(reply));
+    }
     const json = call.kind === 'view' ? this.#localViews?.(call.name) : undefined;
     if (json !== undefined) return Promise.resolve(this.#ownResponse(found({ kind: 'view', json })));
     return this.#store.handle(request, isGone);
@@ -170,5 +181,6 @@ export class NodeService implements StoreService, RecordHolder {
 
   close(): void {
     this.#search.close();
+    this.#inspections?.close();
   }
 }

@@ -36,6 +36,7 @@ import type { RaftLogOptions } from '../../raft/log/raft-log-store.js';
 import { RedisEvaluator } from '../../redis/backend/leader/redis-evaluator.js';
 import { AccessGuard, checkUsersEnforced } from '../access/access-guard.js';
 import { refuseDuplicate } from './duplicate-store.js';
+import type { Inspector } from './inspections.js';
 import { type CheckedStore, type IntegrityOptions, withIntegrityChecks } from './integrity-checks.js';
 import { KeyCensus } from './key-census.js';
 import { LockJanitor } from './lock-janitor.js';
@@ -91,6 +92,8 @@ export interface NodeOptions extends CommonNodeOptions {
   readonly regionRows?: number | undefined;
   /** The code behind `execute` calls. Default: `evaluatorsOf`. */
   readonly evaluators?: Evaluators | undefined;
+  /** The code behind `inspect` calls. Without it, the store refuses them. */
+  readonly inspector?: Inspector | undefined;
 }
 
 /** Leaders send a heartbeat every 0.2 s, and a lost leader is replaced after 0.6 to 1.2 s. */
@@ -153,6 +156,7 @@ export async function startNode(env: Env, options: NodeOptions): Promise<Cluster
     checkUsersEnforced(bare, { secret, allowEverybody });
     await refuseDuplicate(env, opened, options);
     service = new NodeService(env, opened, transport, options.localViews);
+    if (options.inspector !== undefined) service.serveInspections(opened, options.inspector);
     pd?.discoverMembers(new PdMembersRow(opened, env.log, addresses));
     provide(service);
     const connect = connectorOf(env, options, opened);

@@ -20,6 +20,7 @@ import { type AccessFiles, type NodeAccess, openNodeAccess } from '../access/nod
 import { ownUserCheck } from '../access/own-user.js';
 import type { CacheFlags } from '../redis/cache-options.js';
 import type { RedisNode } from '../redis/redis-node.js';
+import type { Inspector } from './inspections.js';
 import type { IntegrityOptions } from './integrity-checks.js';
 import { healthOf, readinessOf, startEndpoint, warningsOf } from './node-endpoint.js';
 import { type MonitorOptions, NodeMonitor } from './node-monitor.js';
@@ -41,6 +42,7 @@ export interface ServeOptions extends AccessFiles, MonitorOptions, LogOptions, I
   readonly metrics?: string | undefined;
   /** If set, the node also runs a Redis gateway. */
   readonly redis?: ServedRedis | undefined;
+  readonly inspector?: Inspector | undefined;
   readonly optionsFile?: string | undefined;
   readonly allowEverybody: boolean;
   /** If true, only the user of this process and root are served (own-user.ts). */

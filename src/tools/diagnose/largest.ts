@@ -4,9 +4,14 @@
  * lengths are stored with the keys.
  *
  * Keys without a separator are grouped by the letters before their first digit ("row" for "row00042"), up to a limit of
- * groups.
+ * groups. The name of a collection counts as the first segment of its keys.
+ *
+ * A cluster measures its ranges on several stores. Only the first and the last group of a range, and the groups without
+ * a separator, can have rows elsewhere, so the parts keep those and combine to the exact result.
  */
 
+import { compareArrays } from '../../base/bytes/bytes.js';
+import { compareStarts } from '../../base/key-range.js';
 import type { Db } from '../../engine/db.js';
 import type { EntryCursor } from '../../engine/iterators/entry-cursor.js';
 import { ValueMemory } from '../../engine/iterators/value-memory.js';
@@ -15,15 +20,17 @@ import { type RowMaker, userKey } from '../../engine/read/row.js';
 import type { Scan } from '../../engine/read/scan.js';
 import type { RowRange } from '../../engine/requests.js';
 import { rowBytesOf } from '../../engine/sst/size-samples.js';
+import { type CollectionPlace, placeOfKey } from './collection-names.js';
 
-export interface LargeKey {
+export interface LargeKey extends CollectionPlace {
+  /** The stored key, which includes the prefix of its collection. */
   readonly key: Uint8Array;
   /** The size of the key's value. */
   readonly value_bytes: number;
 }
 
-export interface LargePrefix {
-  /** The prefix, or undefined for the group of keys that have none. */
+export interface LargePrefix extends CollectionPlace {
+  /** The stored prefix, or undefined for the group of keys that have none. */
   readonly prefix: Uint8Array | undefined;
   rows: number;
   /** The total size of the keys and values. */
@@ -37,6 +44,12 @@ export interface Largest {
   /** Both lists are sorted by size, largest first. */
   readonly prefixes: readonly LargePrefix[];
   readonly keys: readonly LargeKey[];
+}
+
+/** The result for some ranges. Its `prefixes` are the largest of the groups that lie wholly within these ranges. */
+export interface LargestPart extends Largest {
+  /** The groups that may have further rows in other ranges. */
+  readonly unfinished: readonly LargePrefix[];
 }
 
 export interface LargestOptions {
@@ -55,49 +68,119 @@ const WORD_BYTES_MAX = 100;
 const STEP_ROWS = 4096;
 
 /** @throws CorruptionError, IoError */
-export async function findLargest(
+export async function findLargest(db: Db, range: RowRange, options: LargestOptions): Promise<Largest> {
+  return combineParts([await measureRanges(db, [range], options)], options.count);
+}
+
+/** `ranges` are disjoint. @throws CorruptionError, IoError */
+export async function measureRanges(
   db: Db,
-  { columnFamily, prefix, gte, lt }: RowRange,
+  ranges: readonly RowRange[],
   { count, depth, onProgress }: LargestOptions,
-): Promise<Largest> {
-  const bounds = { columnFamily, prefix, gte, lt };
-  const given = Object.entries(bounds).filter(([, value]) => value !== undefined);
-  const scan = db.scan({ keysOnly: true, ...Object.fromEntries(given) });
-  scan.decodeCopiesWith(largeKeyMaker, false);
-  scan.pauseAtDeadEntries();
-  const prefixes = new Top<LargePrefix>(count, ({ bytes }) => bytes);
-  const keys = new Top<LargeKey>(count, ({ value_bytes }) => value_bytes);
-  const words = new WordGroups();
-  const total = newPrefix(undefined);
-  let current: LargePrefix | undefined;
-  try {
-    for (let row = nextOf(scan); row !== undefined; row = nextOf(scan)) {
-      if (row === 'paused') {
-        await onProgress(total.rows);
-        continue;
+): Promise<LargestPart> {
+  const tally = new Tally(count, depth);
+  for (const { columnFamily, prefix, gte, lt } of ranges) {
+    const given = Object.entries({ columnFamily, prefix, gte, lt }).filter(([, value]) => value !== undefined);
+    const scan = db.scan({ keysOnly: true, ...Object.fromEntries(given) });
+    scan.decodeCopiesWith(largeKeyMaker, false);
+    scan.pauseAtDeadEntries();
+    try {
+      for (let row = nextOf(scan); row !== undefined; row = nextOf(scan)) {
+        if (row !== 'paused') tally.add(row);
+        if (row === 'paused' || tally.rows % STEP_ROWS === 0) await onProgress(tally.rows);
       }
-      const { key, value_bytes: valueBytes } = row;
-      const length = prefixLength(key, depth);
-      if (length === 0) {
-        add(words.of(key), key, valueBytes);
-      } else {
-        if (current === undefined || !beginsWith(key, length, current.prefix)) {
-          if (current !== undefined) prefixes.offer(current);
-          current = newPrefix(key.slice(0, length));
-        }
-        add(current, key, valueBytes);
-      }
-      add(total, key, valueBytes);
-      keys.offer(row);
-      if (total.rows % STEP_ROWS === 0) await onProgress(total.rows);
+    } finally {
+      scan.close();
     }
-  } finally {
-    scan.close();
+    tally.endRange();
   }
-  if (current !== undefined) prefixes.offer(current);
-  for (const group of words.all()) prefixes.offer(group);
-  const { rows, bytes } = total;
-  return { rows, bytes, prefixes: prefixes.largestFirst(), keys: keys.largestFirst() };
+  return tally.part();
+}
+
+/** Combines the results for disjoint ranges. */
+export function combineParts(parts: readonly LargestPart[], count: number): Largest {
+  const joined = new Map<string | undefined, LargePrefix>();
+  for (const group of parts.flatMap(({ unfinished }) => unfinished)) {
+    const name = group.prefix && Buffer.from(group.prefix).toString('latin1');
+    const sum = joined.getOrInsert(name, { ...group, rows: 0, bytes: 0 });
+    sum.rows += group.rows;
+    sum.bytes += group.bytes;
+    sum.largest_value_bytes = Math.max(sum.largest_value_bytes, group.largest_value_bytes);
+  }
+  const prefixes = [...parts.flatMap((part) => part.prefixes), ...joined.values()]
+    .sort((a, b) => b.bytes - a.bytes || compareStarts(a.prefix, b.prefix))
+    .slice(0, count);
+  const keys = parts
+    .flatMap((part) => part.keys)
+    .sort((a, b) => b.value_bytes - a.value_bytes || compareArrays(a.key, b.key))
+    .slice(0, count)
+    .map((one) => ({ ...one, ...placeOfKey(one.key)[0] }));
+  const sumOf = (field: 'rows' | 'bytes'): number => parts.reduce((sum, part) => sum + part[field], 0);
+  return { rows: sumOf('rows'), bytes: sumOf('bytes'), prefixes, keys };
+}
+
+/** Adds up rows that arrive in key order within each range. */
+class Tally {
+  readonly #depth: number;
+  readonly #prefixes: Top<LargePrefix>;
+  readonly #keys: Top<LargeKey>;
+  readonly #words = new WordGroups();
+  readonly #total = newPrefix(undefined);
+  /** The first and the last group of each range. */
+  readonly #edges: LargePrefix[] = [];
+  #current: LargePrefix | undefined;
+
+  constructor(count: number, depth: number) {
+    this.#depth = depth;
+    this.#prefixes = new Top(count, ({ bytes }) => bytes);
+    this.#keys = new Top(count, ({ value_bytes }) => value_bytes);
+  }
+
+  get rows(): number {
+    return this.#total.rows;
+  }
+
+  add(row: LargeKey): void {
+    const { key, value_bytes: valueBytes } = row;
+    add(this.#groupOf(key), key, valueBytes);
+    add(this.#total, key, valueBytes);
+    this.#keys.offer(row);
+  }
+
+  #groupOf(key: Uint8Array): LargePrefix {
+    const last = this.#current;
+    if (last?.prefix !== undefined && beginsWith(key, last.prefix)) return last;
+    const [place, offset] = placeOfKey(key);
+    const length = groupLength(key, place, offset, this.#depth);
+    if (length === 0) return this.#words.of(key, offset === 0 ? key.findIndex(isDigit) : offset, place);
+    this.#current = newPrefix(key.slice(0, length), place);
+    if (last === undefined) this.#edges.push(this.#current);
+    else if (last !== this.#edges.at(-1)) this.#prefixes.offer(last);
+    return this.#current;
+  }
+
+  endRange(): void {
+    if (this.#current !== undefined && this.#current !== this.#edges.at(-1)) this.#edges.push(this.#current);
+    this.#current = undefined;
+  }
+
+  part(): LargestPart {
+    const { rows, bytes } = this.#total;
+    const unfinished = [...this.#edges, ...this.#words.all()];
+    return { rows, bytes, prefixes: this.#prefixes.largestFirst(), keys: this.#keys.largestFirst(), unfinished };
+  }
+}
+
+/**
+ * Returns the length of the prefix of a key's group, or 0 if the key has too few segments. `offset` is where the key
+ * within its collection begins. All indexes of a collection form one group, because their stored names are numbers.
+ */
+function groupLength(key: Uint8Array, { part }: CollectionPlace, offset: number, depth: number): number {
+  if (offset === 0) return prefixLength(key, depth);
+  if (part === 'indexes') return key.subarray(0, offset - 1).findLastIndex((byte) => !isDigit(byte)) + 1;
+  if (depth === 1 || part !== undefined) return offset;
+  const length = prefixLength(key.subarray(offset), depth - 1);
+  return length === 0 ? 0 : offset + length;
 }
 
 /**
@@ -155,15 +238,15 @@ class WordGroups {
   readonly #groups = new Map<string, LargePrefix>();
   readonly #others = newPrefix(undefined);
 
-  of(key: Uint8Array): LargePrefix {
-    const length = key.findIndex(isDigit);
-    if (length <= 0 || length > WORD_BYTES_MAX) return this.#others;
+  /** Returns the group of the first `length` bytes of the key, which are a word or the prefix of a collection. */
+  of(key: Uint8Array, length: number, place: CollectionPlace): LargePrefix {
+    if (length <= 0 || (length > WORD_BYTES_MAX && place.collection === undefined)) return this.#others;
     const word = key.slice(0, length);
     const name = String.fromCharCode(...word);
     const known = this.#groups.get(name);
     if (known !== undefined) return known;
     if (this.#groups.size === WORDS_MAX) return this.#others;
-    const group = newPrefix(word);
+    const group = newPrefix(word, place);
     this.#groups.set(name, group);
     return group;
   }
@@ -173,14 +256,13 @@ class WordGroups {
   }
 }
 
-function beginsWith(key: Uint8Array, length: number, prefix: Uint8Array | undefined): boolean {
-  if (prefix?.length !== length) return false;
-  for (let at = length - 1; at >= 0; at--) if (key[at] !== prefix[at]) return false;
+function beginsWith(key: Uint8Array, prefix: Uint8Array): boolean {
+  for (let at = prefix.length - 1; at >= 0; at--) if (key[at] !== prefix[at]) return false;
   return true;
 }
 
-function newPrefix(prefix: Uint8Array | undefined): LargePrefix {
-  return { prefix, rows: 0, bytes: 0, largest_value_bytes: 0 };
+function newPrefix(prefix: Uint8Array | undefined, place: CollectionPlace = {}): LargePrefix {
+  return { prefix, ...place, rows: 0, bytes: 0, largest_value_bytes: 0 };
 }
 
 function add(sum: LargePrefix, key: Uint8Array, valueBytes: number): void {

@@ -35,7 +35,9 @@ it.each([
 
 it('a command that has ended does not promise that writes resume', () => {
   const full = { op: 'write', path: '/db/1.wal', errno: 'ENOSPC' };
-  expect(failureOf(new IoError(full)).hint).toBe('Free space on the file system, and run the command again');
+  expect(failureOf(new IoError(full)).hint).toBe(
+    'Free space on the file system, and run the command again. For a database, "nokv space" names the command that would free most',
+  );
   expect(failureOf(new IoError(full, { hint: 'Prune' })).hint).toBe('Prune');
 });
 

@@ -184,7 +184,7 @@ export const LASTING: Cases<LastingCase> = {
     stops: /stopping/,
     leaves: ['home'],
   },
-  compact: { ...checked('db', '--rewrite'), shows: /Compacting: .*, \d\.\d s/ },
+  compact: { ...checked('db', '--rewrite'), shows: /Compacting: \d+%.*, \d\.\d s/ },
   count: [
     { ...DB, shows: count('Counting') },
     { args: '-w ../deleted', shows: /Counting: [1-9]\d* rows, \d\.\d s/ },
@@ -333,7 +333,7 @@ export const ON_OTHER_PEER: Cases<LastingCase> = {
  * Ctrl-C.
  */
 export const ON_SLOW_STORE: Cases<LastingCase> = {
-  compact: { args: '', shows: /Compacting store 1 \(1 of 1\): .* read, tables, \d\.\d s/ },
+  compact: { args: '', shows: /Compacting store 1 \(1 of 1\): \d+%, tables, \d\.\d s/ },
 };
 
 const SLOWLY = '--rate-limit 64KiB';

@@ -173,6 +173,21 @@ export function samplesAt(ts: number, nowMs: number): Record<Call['kind'], reado
         replicated: [{ regionId: 1, index: 5 }],
       },
     ],
+    inspect: [
+      { kind: 'inspect', runId: 9, question: { subject: 'space', namesKeys: true } },
+      {
+        kind: 'inspect',
+        runId: 9,
+        question: {
+          subject: 'largest',
+          family: 0,
+          ranges: [{ start: range.start, end: range.end }],
+          count: 3,
+          depth: 2,
+        },
+      },
+      { kind: 'inspect', runId: 9, question: { subject: 'find', families: [0, 1], key: value, versionsMax: 5 } },
+    ],
     view: [{ kind: 'view', name: 'cluster' }],
   };
 }

@@ -224,6 +224,16 @@ describe('diagnoseCluster', () => {
     expect(findings.map(({ summary }) => summary)).toEqual(['A node has a full disk.']);
   });
 
+  it('offers the command that names the best way to free a full disk', () => {
+    const alarms = alarmTexts(2, [{ kind: 'disk-full', regionId: 0, detail: '', ageMs: 0 }]);
+    const survey = clusterSurvey(led(), undefined, NOW_MS);
+    const stores = survey.stores.map((store) => ({ ...store, freeBytes: 1, reserveBytes: 2 }));
+    const { findings } = diagnoseCluster({ ...survey, stores, alarms }, { cluster: 's1' });
+    const full = findings.filter(({ id }) => id === 'disk-full');
+    expect(full.map(({ commands }) => commands?.[0])).toEqual(stores.map(() => 'nokv space --cluster s1'));
+    expect(full.at(-1)?.commands).toContain('nokv compact --cluster s1 --store 3');
+  });
+
   it('prints the command of an alarm on one line, with the connection flags', () => {
     const alarms = alarmTexts(2, [{ kind: 'disk-full', regionId: 0, detail: '', ageMs: 0 }]);
     const survey = { ...clusterSurvey(led(), undefined, NOW_MS), alarms };

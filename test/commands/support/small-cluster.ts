@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { suiteDirectory } from '../../env/temp-directory.js';
 import { freePorts } from '../../support/ports.js';
 import { NokvProcess, untilFileEnds } from './nokv-process.js';
-import { ROOT, RUN_JS } from './spawn.js';
+import { ROOT, RUN_JS, type Variables } from './spawn.js';
 
 const SLOW_WORLD = join(ROOT, 'test/cli/terminal/slow-world.cjs');
 
@@ -27,9 +27,9 @@ interface Ready {
 
 /**
  * Call it from a test file, outside of tests. Resolves when the region has a leader. The store reads `readRate` bytes
- * per second.
+ * per second. Both processes get the `variables`.
  */
-export async function startSmallCluster(readRate?: number): Promise<SmallCluster> {
+export async function startSmallCluster(readRate?: number, variables: Variables = {}): Promise<SmallCluster> {
   const base = suiteDirectory();
   const options = untilFileEnds();
   const config = join(base, 'raft_config.json');
@@ -46,7 +46,7 @@ export async function startSmallCluster(readRate?: number): Promise<SmallCluster
       SLOW_WORLD_PROBE: join(base, 'probe'),
     };
     const own = isSlow ? { ...options, program: ['--require', SLOW_WORLD, RUN_JS] } : options;
-    const server = new NokvProcess([...args, '--config', config, '--json'], isSlow ? slow : {}, own);
+    const server = new NokvProcess([...args, '--config', config, '--json'], { ...variables, ...(isSlow && slow) }, own);
     servers.push(server);
     return JSON.parse(await server.line('"ready"')) as Ready;
   };

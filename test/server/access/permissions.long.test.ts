@@ -68,6 +68,7 @@ const ALLOWED: Record<Call['kind'], readonly Identity[]> = {
   ...{ lead: ADMINS, members: ADMINS, split: ADMINS, merge: ADMINS, join: ADMINS, forget: ADMINS },
   ...{ 'drop-history': ADMINS, 'realign-time': ADMINS, recover: ADMINS, digest: ADMINS },
   ...{ ids: ADMINS, stores: ADMINS, record: ADMINS, access: ADMINS, compact: ADMINS },
+  ...{ inspect: ADMINS },
 };
 
 const secret = sharedSecretOf(SECRET);
@@ -135,7 +136,9 @@ describe('an RPC', () => {
 
   it('is served for exactly the identities that may make it', async () => {
     for (const call of samples) {
-      const isListing = call.kind === 'stores' && call.step === 'look';
+      const isListing =
+        (call.kind === 'stores' && call.step === 'look') ||
+        (call.kind === 'inspect' && call.question.subject === 'space');
       await expectAllowed(call, isListing ? MONITORS : ALLOWED[call.kind]);
     }
     await expectAllowed({ kind: 'record', merge: undefined }, EVERYBODY);

@@ -42,6 +42,7 @@ const IS_GATED: Readonly<Record<Call['kind'], boolean>> = {
   'drop-history': false,
   'realign-time': false,
   compact: false,
+  inspect: false,
   record: false,
   access: false,
   recover: false,

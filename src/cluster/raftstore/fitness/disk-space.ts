@@ -178,7 +178,9 @@ export class DiskSpace {
     const own = stores.includes(this.#host.storeId) ? ` (on store ${this.#host.storeId}, ${this.description})` : '';
     return new NokvError('NOKV_NO_SPACE', `Cannot write: no space left on ${disks} ${stores.join(', ')}${own}`, {
       retryable,
-      hint: 'Reads and deletes still work. Delete rows, free or add disk space, or add stores',
+      hint:
+        'Reads and deletes still work. Delete rows, free or add disk space, or add stores. ' +
+        '"nokv space --cluster" names the command that would free most',
       details: { stores: stores.join(',') },
     });
   }

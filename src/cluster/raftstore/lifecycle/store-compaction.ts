@@ -98,7 +98,9 @@ export class StoreCompaction {
     if (run?.id !== runId) return found({ ...NO_RUN, state: this.isRunning ? 'busy' : 'absent' });
     const { beforeBytes, engine } = run;
     const state = run.isFreeingLog ? 'raft log' : engine.phase;
-    return run.outcome ?? found({ ...NO_RUN, state, beforeBytes, readBytes: engine.readBytes });
+    if (run.outcome !== undefined) return run.outcome;
+    const percent = Math.floor(100 * engine.shareDone());
+    return found({ ...NO_RUN, state, beforeBytes, readBytes: engine.readBytes, percent });
   }
 
   tick(): void {
@@ -109,7 +111,8 @@ export class StoreCompaction {
       this.stop('the caller is silent');
     } else if (run.engine.isWriting && regions.space.isFull) {
       // Clients or other programs have taken the space that the job was going to use.
-      const hint = 'Free or add disk space, and run the command again';
+      const hint =
+        'Free or add disk space, and run the command again. "nokv space --cluster" shows what takes the space';
       const message = `Cannot compact: ${regions.space.description}`;
       this.#fail(run, new NokvError('NOKV_NO_SPACE', message, { hint }));
     }

@@ -18,7 +18,8 @@ import {
 import { type AdminCall, type AdminResult, type ChangePeerCall, NEAR_KEYS_MAX } from './admin.js';
 import { CLUSTER_RECORD } from './cluster-record.js';
 import { BOUNDS, RANGE, SNAPSHOT, STORE_ADDRESS, TRANSACTION } from './common-fields.js';
-import { COMPACTION_STATES, type CompactStep } from './compact.js';
+import { COMPACTION_STATES, type CompactResult, type CompactStep } from './compact.js';
+import { INSPECT_CALL, INSPECT_RESULT } from './inspect.js';
 import {
   type RebuiltRegion,
   type RecoverResult,
@@ -53,6 +54,7 @@ import {
   RESULT_RECOVER,
   RESULT_STATUS,
 } from './tags.js';
+import { Trailer } from './trailer.js';
 
 const PEER = struct<Pick<ChangePeerCall, 'storeId' | 'peerId' | 'address'>>({
   storeId: int,
@@ -138,6 +140,8 @@ const COMPACT_STEP = union<CompactStep, 'step'>('step', {
   poll: variant(1, { runId: int }),
 });
 
+export const COMPACT_TRAILER = new Trailer<Pick<CompactResult, 'percent'>>({ percent: [1, int] });
+
 export const ADMIN_CALLS: Variants<AdminCall, 'kind'> = {
   status: [
     variant(CALL_STATUS, {}, (call) => call.near === undefined),
@@ -166,6 +170,7 @@ export const ADMIN_CALLS: Variants<AdminCall, 'kind'> = {
   'drop-history': variant(CALL_DROP_HISTORY, {}),
   'realign-time': variant(CALL_REALIGN_TIME, {}),
   compact: { tag: CALL_COMPACT, body: COMPACT_STEP },
+  inspect: INSPECT_CALL,
   recover: { tag: CALL_RECOVER, body: RECOVER_STEP },
   record: variant(CALL_RECORD, { merge: optional(CLUSTER_RECORD) }),
   access: variant(CALL_ACCESS, { offer: optionalBytes }),
@@ -186,6 +191,7 @@ export const ADMIN_RESULTS: Variants<AdminResult, 'kind'> = {
     historyMs: int,
     lackingBytes: int,
   }),
+  inspect: INSPECT_RESULT,
   recover: { tag: RESULT_RECOVER, body: RECOVER_RESULT },
   record: variant(RESULT_RECORD, { record: CLUSTER_RECORD, versionMax: int, nokvVersion: text }),
   access: variant(RESULT_ACCESS, { catalog: bytes }),

@@ -8,6 +8,7 @@ import type { RowRange } from '../../../base/key-range.js';
 import type { AccessCall, AccessResult } from './access.js';
 import type { RecordCall, RecordResult } from './cluster-record.js';
 import type { CompactCall, CompactResult } from './compact.js';
+import type { InspectCall, InspectResult } from './inspect.js';
 import type { ReadSnapshot } from './kv.js';
 import type { RecoverCall, RecoverResult } from './recover.js';
 import type { NodeStatus } from './status.js';
@@ -174,7 +175,15 @@ export type AdminCall =
   | ContentDigestCall
   | RealignTimeCall
   | CompactCall
+  | InspectCall
   | RecoverCall
   | RecordCall
   | AccessCall;
-export type AdminResult = StatusResult | DigestResult | CompactResult | RecoverResult | RecordResult | AccessResult;
+export type AdminResult =
+  | StatusResult
+  | DigestResult
+  | CompactResult
+  | InspectResult
+  | RecoverResult
+  | RecordResult
+  | AccessResult;

@@ -13,7 +13,8 @@ export interface AlarmText extends Alarm, AlarmRule {
 }
 
 /** The commands that only read, and that doctor may therefore offer for pasting. */
-const READ_ONLY_COMMAND = /nokv (?:regions explain \d+|regions verify|pd operators|(?:regions|stores)(?! [a-z])|top)/g;
+const READ_ONLY_COMMAND =
+  /nokv (?:regions explain \d+|regions verify|pd operators|(?:regions|stores)(?! [a-z])|top|space)/g;
 
 const REBUILD_MEMBER =
   'Check the disk of this member. If the alarm stays and the other members are healthy, ' +

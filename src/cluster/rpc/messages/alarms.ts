@@ -43,7 +43,9 @@ const ALARM_RULES = {
   },
   'disk-full': {
     meaning: 'has a full disk',
-    help: 'Free or add disk space, or move the replicas away with: nokv stores drain STORE',
+    help:
+      'Free or add disk space. "nokv space --cluster" names the command that would free most, such as "nokv compact --cluster". ' +
+      'Or move the replicas away with: nokv stores drain STORE',
     severity: 'failure',
   },
   'disk-slow': {

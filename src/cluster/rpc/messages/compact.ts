@@ -43,6 +43,8 @@ export interface CompactResult {
   /** The size of the store's tables, value log, WAL and Raft log at the start of the run. */
   readonly beforeBytes: number;
   readonly readBytes: number;
+  /** How much of the phase is done. Absent outside the phases, and from a store of release 0.10.0. */
+  readonly percent?: number | undefined;
   /** This field and the following ones are set in the state `done`. */
   readonly afterBytes: number;
   /** The size of the old versions in the range that the safe point keeps. */

@@ -8,7 +8,7 @@ import type { Details, NokvErrorCode } from '../../../base/errors.js';
 import { VERSIONS } from '../../../base/features.js';
 import { KIND_RESPONSE } from '../format.js';
 import type { FrameWriter } from '../net/frame-writer.js';
-import { ADMIN_RESULTS } from './admin-codec.js';
+import { ADMIN_RESULTS, COMPACT_TRAILER } from './admin-codec.js';
 import { BACKUP_RESULTS } from './backup.js';
 import type { Failure, Result, RpcResponse } from './calls.js';
 import { CHANGES_RESULTS } from './changes-codec.js';
@@ -96,6 +96,10 @@ function writeResult(writer: FrameWriter, result: Result, protocol: number): voi
       RESULTS.write(writer, result);
       STORES_TRAILER.write(writer, result, protocol);
       return;
+    case 'compact':
+      RESULTS.write(writer, result);
+      COMPACT_TRAILER.write(writer, result, protocol);
+      return;
     case 'record':
       RESULTS.write(writer, result);
       RECORD_TRAILER.write(writer, result.record, protocol);
@@ -153,6 +157,7 @@ function readResult(reader: FieldReader, tag: number): Result {
   if (result === undefined) reader.ok = false;
   else if (result.kind === 'status') return { ...result, status: STATUS_TRAILER.read(reader, result.status) };
   else if (result.kind === 'stores') return STORES_TRAILER.read(reader, result);
+  else if (result.kind === 'compact') return COMPACT_TRAILER.read(reader, result);
   else if (result.kind === 'record') return { ...result, record: withRecordTrailer(result.record, reader) };
   return result ?? { kind: 'write', unmet: -1 };
 }

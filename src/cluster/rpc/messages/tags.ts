@@ -50,6 +50,7 @@ export const CALL_GET_VERSIONS = 66;
 export const CALL_AFTER = 67;
 export const CALL_COMPACT = 70;
 export const CALL_TERM = 71;
+export const CALL_INSPECT = 84;
 
 export const RESULT_FAILURE = 0;
 export const RESULT_WRITE = 1;
@@ -80,3 +81,4 @@ export const RESULT_WRITE_VALUE = 35;
 export const RESULT_COMPACT = 38;
 export const RESULT_TERM = 39;
 export const RESULT_UNCONFIRMED = 40;
+export const RESULT_INSPECT = 53;

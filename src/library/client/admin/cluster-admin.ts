@@ -198,6 +198,11 @@ export class ClusterAdmin {
     return this.#run((session) => compactStores(session, options));
   }
 
+  /** Runs an operation of another module in a session of its own. */
+  inSession<T>(operation: (session: AdminSession) => Promise<T>): Promise<T> {
+    return this.#run(operation);
+  }
+
   /** Computes a digest of every replica, and compares the replicas of each region. */
   digest(options: DigestOptions = {}): Promise<ClusterDigest> {
     return this.#run((session) => digestCluster(session, options));

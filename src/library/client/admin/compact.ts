@@ -168,7 +168,7 @@ function endingOfResult({ storeId }: StoreAddress, result: CompactResult): Endin
   const message = `Cannot compact all files: that needs ${formatBytes(result.lackingBytes)} more free disk space beside the reserve`;
   const hint =
     'Free or add disk space, and run the command again. That frees only rows that were deleted or overwritten before the window of ' +
-    '"nokv cluster history"';
+    '"nokv cluster history". "nokv space --cluster" shows what takes the space';
   return { state: 'failed', result, error: new NokvError('NOKV_NO_SPACE', message, { hint }) };
 }
 
@@ -180,7 +180,7 @@ function endingOfError(error: unknown): Ending {
 /**
  * Returns the stores in the order of their ids, including those that do not answer. @throws NokvError NOKV_NOT_FOUND
  */
-function selectStores(statuses: Statuses, wanted: number | undefined): StoreAddress[] {
+export function selectStores(statuses: Statuses, wanted: number | undefined): StoreAddress[] {
   const listed = answeredNodes(statuses).flatMap(({ status }) => status.stores);
   const ids = new Map(listed.map(({ address, storeId }) => [address, storeId]));
   const stores = [...statuses]

@@ -10,7 +10,7 @@ import type { ClusterSurvey, RegionTrouble } from '../survey.js';
 import { alarmFindings } from './alarm-checks.js';
 import { BACKUP_NOTICES, backupStatusOf } from './backup-status.js';
 import { type Candidate, type Diagnosis, diagnosisOf, type Finding } from './diagnosis.js';
-import { checkDisk } from './disk-check.js';
+import { checkDisk, STORE_ADVICE } from './disk-check.js';
 import { checkEncryption } from './encryption-checks.js';
 import { checkExposure } from './exposure-check.js';
 import { checkIndexes } from './index-checks.js';
@@ -108,7 +108,12 @@ export function diagnoseCluster(survey: ClusterSurvey, flags: ClusterFlags): Dia
     ...probeFindings(survey, cluster),
     ...stores
       .filter(({ id }) => !fullNodes.has(`store ${id}`))
-      .map((store) => checkDisk(store, `The disk of store ${store.id}`, `nokv top --cluster ${cluster}`)),
+      .map((store) =>
+        checkDisk(store, `The disk of store ${store.id}`, {
+          text: STORE_ADVICE,
+          commands: [`nokv space --cluster ${cluster}`, `nokv compact --cluster ${cluster} --store ${store.id}`],
+        }),
+      ),
     ...REGION_RULES.map((rule) => checkRegions(rule, survey, cluster)),
     checkExposure(survey.exposedFiles),
     ...checkEncryption(survey),

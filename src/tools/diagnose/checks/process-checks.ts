@@ -19,7 +19,7 @@ import {
 import { alarmFindings } from './alarm-checks.js';
 import { BACKUP_NOTICES, type BackupStatus, backupStatusOf } from './backup-status.js';
 import { type Diagnosis, diagnosisOf, type Finding } from './diagnosis.js';
-import { checkDisk } from './disk-check.js';
+import { checkDisk, EMBEDDED_ADVICE, STORE_ADVICE } from './disk-check.js';
 import { checkExposure } from './exposure-check.js';
 
 /** Adds the meaning and the help to the alarms of a node. */
@@ -273,7 +273,10 @@ export function diagnoseProcess(facts: ProcessFacts, describeAlarms: DescribeAla
   const exposed = valueAt(stats, 'exposed_files');
   const overview = `up ${formatDuration(at('uptime_ms'))}, ${formatCountOf(at('entries'), 'entry', 'entries')}, files not checked`;
   return diagnosisOf({ kind: 'process', target: address, overview, backups: backupsIn(facts) }, [
-    checkDisk(disk, 'The disk', line('stats')),
+    checkDisk(disk, 'The disk', {
+      text: at('raft.store_id') === 0 ? EMBEDDED_ADVICE : STORE_ADVICE,
+      commands: [line('stats')],
+    }),
     ...alarmFindings(describeAlarms(at('raft.store_id'), alarmsIn(stats))),
     ...findings,
     checkExposure(Array.isArray(exposed) ? exposed.map(String) : []),

@@ -9,7 +9,7 @@ import { formatBytes, formatPercent } from '../../../base/text/units.js';
 import type { WorkdirSurvey } from '../survey.js';
 import { BACKUP_NOTICES, backupStatusOf } from './backup-status.js';
 import { type Candidate, type Diagnosis, diagnosisOf, type Finding } from './diagnosis.js';
-import { checkDisk } from './disk-check.js';
+import { checkDisk, EMBEDDED_ADVICE, type SpaceAdvice, STORE_ADVICE } from './disk-check.js';
 import { checkExposure } from './exposure-check.js';
 import { checkIndexes } from './index-checks.js';
 
@@ -30,7 +30,7 @@ export function diagnoseWorkdir(survey: WorkdirSurvey, isQuick = false): Diagnos
   const backups = survey.backups && backupStatusOf(survey.backups, BACKUP_NOTICES.workdir(shellWord(path)));
   return diagnosisOf({ kind: 'workdir', target: path, overview, ...(backups && { backups }) }, [
     ...fatal,
-    checkDisk(survey, 'The disk', command('space', survey)),
+    checkDisk(survey, 'The disk', spaceAdvice(survey)),
     ...stateFindings(survey),
     ...(isReadable ? lesserFindings(survey) : []),
   ]);
@@ -200,6 +200,19 @@ function crash(survey: WorkdirSurvey): Candidate | undefined {
     ],
     advice: 'Start your program again. It recovers automatically: there is nothing to repair or delete.',
   };
+}
+
+/** Names the command that frees most if the survey has measured that, and otherwise the one that measures it. */
+function spaceAdvice(survey: WorkdirSurvey): SpaceAdvice {
+  const { compactBytes, collectBytes, role } = survey;
+  const commands = [command('space', survey)];
+  if (role !== 'standalone') return { text: role === 'node' ? STORE_ADVICE : EMBEDDED_ADVICE, commands };
+  const bytes = Math.max(compactBytes, collectBytes);
+  if (bytes === 0) return { text: EMBEDDED_ADVICE, commands };
+  const [name, call] = bytes === compactBytes ? ['compact', 'db.compact()'] : ['vlog gc', 'db.collectValueLog()'];
+  const most = `would free most, about ${formatBytes(bytes)}.`;
+  if (mayBeOpen(survey)) return { text: `A call of ${call} in the process ${most}`, commands };
+  return { text: `"nokv ${name}" ${most}`, commands: [command(name, survey), ...commands] };
 }
 
 function reclaimableSpace(survey: WorkdirSurvey): Finding | undefined {

@@ -3,7 +3,7 @@
  * writing.
  */
 
-import { familyOf } from '../../../base/arguments/families.js';
+import type { Env } from '../../../base/env.js';
 import { NokvError } from '../../../base/errors.js';
 import { TIMESTAMP_MIN, wallMsOf } from '../../../base/time/timestamp.js';
 import type { Finding } from '../../../engine/corruption/findings.js';
@@ -13,9 +13,6 @@ import { mustHoldFiles, unusedFiles } from '../../../engine/inspect/check-workdi
 import { KeyFinder, type KeyHistory, type StoredVersion } from '../../../engine/inspect/key-history.js';
 import { listLostRanges } from '../../../engine/inspect/lost-range-findings.js';
 import { type Inspection, openInspection } from '../../../engine/inspect/open-inspection.js';
-import { FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_WRITE } from '../../../engine/key.js';
-import type { FamilyName } from '../../../engine/options.js';
-import { createNodeEnv } from '../../../env/node-env.js';
 import type { keyInCluster, KeyInCluster } from './key-in-cluster.js';
 
 /** The result of `nokv find`. docs/operations/find.md lists the fields. */
@@ -35,25 +32,22 @@ export interface FoundVersion extends StoredVersion {
   readonly written_at_ms: number | null;
 }
 
-const FAMILIES = [FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_WRITE];
-
 /**
- * Searches one column family, or all if `family` is undefined.
+ * Searches the given column families for a stored key.
  * @throws NokvError NOKV_NOT_FOUND if there is no database; ChangedError, IoError
  */
 export async function findKey(
+  env: Env,
   workdir: string,
   key: Uint8Array,
-  family: FamilyName | undefined,
+  families: readonly number[],
   versionsMax: number,
 ): Promise<FoundKey> {
-  const env = createNodeEnv({ keepAccessTimes: true });
   const inspection = openInspection(env, workdir, { withoutCurrent: true });
   try {
     mustHoldFiles(inspection, 'look into');
     const finder = new KeyFinder(inspection);
     try {
-      const families = family === undefined ? FAMILIES : [familyOf({ columnFamily: family })];
       const found = families.flatMap((one) => finder.find(one, key, versionsMax) ?? []);
       listLostRanges(inspection);
       const notSearched = strays(inspection);

@@ -1,21 +1,22 @@
 /** Reads how much history a store keeps, from its workdir and without modifying it. The store may be running. */
 
 import type { Env } from '../../../base/env.js';
-import { NokvError } from '../../../base/errors.js';
 import { wallMsOf } from '../../../base/time/timestamp.js';
 import { ClusterState } from '../../../cluster/raftstore/cluster/cluster-state.js';
 import { decodeRegionMeta } from '../../../cluster/raftstore/region/metadata.js';
 import { decodeStoreRow, regionKey, STORE_KEY } from '../../../cluster/raftstore/region/store-rows.js';
 import { storedFloor } from '../../../cluster/raftstore/txn/safe-point-floor.js';
 import { historyMsOf } from '../../../cluster/rpc/messages/history-window.js';
+import { isPdStore } from '../../../cluster/rpc/pd-region.js';
 import { FAMILY_SYSTEM } from '../../../engine/key.js';
 import type { History } from '../../../engine/read-state/snapshot.js';
 import { openClusterDb } from '../../../engine/region/cluster-db.js';
-import { createNodeEnv } from '../../../env/node-env.js';
 
 export interface KeptHistory extends History {
   /** The history window of the cluster. */
   readonly windowMs: number;
+  /** True for the workdir of a PD member. */
+  readonly isPd: boolean;
 }
 
 /**
@@ -38,16 +39,8 @@ export async function readKeptHistory(env: Env, workdir: string): Promise<KeptHi
     }
     const version = Number.isFinite(lowest) ? lowest : floor;
     const { record } = new ClusterState(db, env.log, store);
-    return { version, wallMs: wallMsOf(version), windowMs: historyMsOf(record) };
+    return { version, wallMs: wallMsOf(version), windowMs: historyMsOf(record), isPd: isPdStore(store.storeId) };
   } finally {
     await db.db.close();
   }
-}
-
-/** Reads a workdir of this machine. Returns undefined for an embedded database, and for a corrupt workdir. */
-export function keptHistoryOf(workdir: string): Promise<KeptHistory | undefined> {
-  return readKeptHistory(createNodeEnv({ keepAccessTimes: true }), workdir).catch((error: unknown) => {
-    if (error instanceof NokvError) return undefined;
-    throw error;
-  });
 }

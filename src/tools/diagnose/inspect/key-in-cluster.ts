@@ -10,6 +10,7 @@ import { containsKey } from '../../../base/key-range.js';
 import { RAFT_DIRECTORY, segmentName } from '../../../base/record-log/raft-log-files.js';
 import { decodeRegionEntry } from '../../../cluster/raftstore/region/entry.js';
 import { type Ingest, spanHolds } from '../../../cluster/raftstore/region/ingest.js';
+import type { RegionMeta } from '../../../cluster/raftstore/region/metadata.js';
 import { KIND_DELETE } from '../../../engine/entry.js';
 import { PlainTable } from '../../../engine/external/plain-table.js';
 import type { KeyFinder } from '../../../engine/inspect/key-history.js';
@@ -17,7 +18,7 @@ import { encodeKey, familyName, locksOf, commitRecordsOf, ROW_FAMILIES } from '.
 import { decodeLock, decodeCommitRecord, type LockRecord } from '../../../engine/store-rows/transaction-rows.js';
 import { type Entry, ENTRY_NORMAL } from '../../../raft/core/index.js';
 import { replayRaftLog } from '../../../raft/log/log-replay.js';
-import { readRegions, type StoredRegion } from './stored-regions.js';
+import { readRegionRows } from './stored-regions.js';
 
 export interface KeyInCluster {
   readonly cluster_id: string;
@@ -70,14 +71,14 @@ export async function keyInCluster(
   key: Uint8Array,
   changesMax: number,
 ): Promise<KeyInCluster> {
-  const { clusterId, storeId, regions } = await withRetries(() => readRegions(workdir));
-  const regionOf = (some: Uint8Array): StoredRegion | undefined =>
-    regions.find(({ meta: row }) => row.state === 'live' && containsKey(row, some));
+  const { clusterId, storeId, rows } = await withRetries(() => readRegionRows(workdir, env));
+  const regionOf = (some: Uint8Array): RegionMeta | undefined =>
+    rows.find((row) => row.state === 'live' && containsKey(row, some));
   const region = regionOf(key);
   const locks = families.flatMap((family) => {
-    const [newest] = finder.values(locksOf(family), key);
-    if (newest?.value === undefined) return [];
-    const lock = decodeLock(newest.value, workdir);
+    const newest = finder.value(locksOf(family), key);
+    if (newest === undefined) return [];
+    const lock = decodeLock(newest, workdir);
     const isHere = regionOf(lock.primaryKey) !== undefined;
     return [lockJson(family, lock, isHere ? outcomeOf(finder, lock, workdir) : 'elsewhere')];
   });
@@ -91,7 +92,7 @@ export async function keyInCluster(
   };
 }
 
-const regionJson = ({ meta: region }: StoredRegion): KeyInCluster['region'] => ({
+const regionJson = (region: RegionMeta): KeyInCluster['region'] => ({
   id: region.regionId,
   applied_index: region.applied,
 });
@@ -110,14 +111,13 @@ function lockJson(family: number, lock: LockRecord, outcome: KeyLock['outcome'])
 
 function outcomeOf(finder: KeyFinder, lock: LockRecord, workdir: string): KeyLock['outcome'] {
   const { startTs, primaryFamily, primaryKey } = lock;
-  const rows = finder.values(commitRecordsOf(primaryFamily), primaryKey);
-  const found = rows.find(({ version }) => version === startTs)?.value;
+  const found = finder.value(commitRecordsOf(primaryFamily), primaryKey, startTs);
   if (found === undefined) return 'undecided';
   return decodeCommitRecord(found, workdir).commitTs === 0 ? 'rolled back' : 'committed';
 }
 
 /** Returns the changes to the key in the entries that the region's Raft log still holds. */
-function loggedChanges(env: Env, workdir: string, { meta: region }: StoredRegion, key: Uint8Array): LoggedChange[] {
+function loggedChanges(env: Env, workdir: string, region: RegionMeta, key: Uint8Array): LoggedChange[] {
   // A later record with the same index replaces the earlier entry.
   const byIndex = new Map<number, LoggedChange[]>();
   const { regions } = replayRaftLog(env.fs, env.fs.join(workdir, RAFT_DIRECTORY), {
@@ -130,10 +130,9 @@ function loggedChanges(env: Env, workdir: string, { meta: region }: StoredRegion
         for (const { entry } of entries) {
           const { index, term } = entry;
           const place = { index, term, file, offset, is_applied: index <= region.applied };
-          byIndex.set(
-            index,
-            changesIn(entry, key).map((change) => ({ ...change, ...place })),
-          );
+          const changes = changesIn(entry, key).map((change) => ({ ...change, ...place }));
+          if (changes.length > 0) byIndex.set(index, changes);
+          else byIndex.delete(index);
         }
       }
     },

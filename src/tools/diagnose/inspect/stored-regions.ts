@@ -1,11 +1,12 @@
 /** Reads the region metadata in a node's workdir without modifying it. The node may be stopped, crashed or running. */
 
+import type { Env } from '../../../base/env.js';
 import { NokvError } from '../../../base/errors.js';
 import { RAFT_DIRECTORY } from '../../../base/record-log/raft-log-files.js';
 import { decodeRegionMeta, type RegionMeta } from '../../../cluster/raftstore/region/metadata.js';
 import { decodeStoreRow, regionKey, STORE_KEY } from '../../../cluster/raftstore/region/store-rows.js';
 import { FAMILY_SYSTEM } from '../../../engine/key.js';
-import { openClusterDb } from '../../../engine/region/cluster-db.js';
+import { type ClusterDb, openClusterDb } from '../../../engine/region/cluster-db.js';
 import { createNodeEnv } from '../../../env/node-env.js';
 import { type ReplayedRegion, replayRaftLog } from '../../../raft/log/log-replay.js';
 
@@ -23,36 +24,45 @@ export interface StoredRegions {
 
 /** @throws ModeError if the workdir does not belong to a cluster; NokvError NOKV_NOT_FOUND, CorruptionError, IoError */
 export function readRegions(workdir: string): Promise<StoredRegions> {
-  return read(workdir, true);
+  return withDb(createNodeEnv({ keepAccessTimes: true }), workdir, (opened) => {
+    const { rows, ...store } = storedRegionsOf(opened);
+    const { fs } = opened.db.parts.env;
+    const log = replayRaftLog(fs, fs.join(opened.db.workdir, RAFT_DIRECTORY), { bootId: '', synced: undefined });
+    const regions = rows.map((meta) => ({ meta, log: log.regions.find((one) => one.regionId === meta.regionId) }));
+    return { ...store, regions };
+  });
+}
+
+export interface RegionRows extends Omit<StoredRegions, 'regions'> {
+  readonly rows: RegionMeta[];
 }
 
 /** Like `readRegions`, but it does not read the Raft log, which may be corrupt. */
-export async function readRegionRows(workdir: string): Promise<{ storeId: number; rows: RegionMeta[] }> {
-  const { storeId, regions } = await read(workdir, false);
-  return { storeId, rows: regions.map(({ meta }) => meta) };
+export function readRegionRows(workdir: string, env = createNodeEnv({ keepAccessTimes: true })): Promise<RegionRows> {
+  return withDb(env, workdir, storedRegionsOf);
 }
 
-async function read(workdir: string, readsLog: boolean): Promise<StoredRegions> {
-  const env = createNodeEnv({ keepAccessTimes: true });
-  const { db, reader } = await openClusterDb(env, workdir, { readOnly: true });
-  try {
-    const bytes = reader.get(FAMILY_SYSTEM, STORE_KEY, 1);
-    if (bytes === undefined) {
-      throw new NokvError('NOKV_NOT_FOUND', 'Cannot read regions: the store has not finished bootstrapping', {
-        details: { workdir },
-      });
-    }
-    const store = decodeStoreRow(bytes, workdir);
-    const directory = env.fs.join(db.workdir, RAFT_DIRECTORY);
-    const log = readsLog ? replayRaftLog(db.parts.env.fs, directory, { bootId: '', synced: undefined }) : undefined;
-    const regions = store.regions.flatMap((regionId) => {
-      const found = reader.get(FAMILY_SYSTEM, regionKey(regionId), 1);
-      if (found === undefined) return [];
-      const region = decodeRegionMeta(found, workdir);
-      return [{ meta: region, log: log?.regions.find((one) => one.regionId === regionId) }];
+/** @throws NokvError NOKV_NOT_FOUND, CorruptionError, IoError */
+export function storedRegionsOf({ db: { workdir }, reader }: ClusterDb): RegionRows {
+  const bytes = reader.get(FAMILY_SYSTEM, STORE_KEY, 1);
+  if (bytes === undefined) {
+    throw new NokvError('NOKV_NOT_FOUND', 'Cannot read regions: the store has not finished bootstrapping', {
+      details: { workdir },
     });
-    return { clusterId: store.clusterId, storeId: store.storeId, regions };
+  }
+  const { clusterId, storeId, regions } = decodeStoreRow(bytes, workdir);
+  const rows = regions.flatMap((regionId) => {
+    const found = reader.get(FAMILY_SYSTEM, regionKey(regionId), 1);
+    return found === undefined ? [] : [decodeRegionMeta(found, workdir)];
+  });
+  return { clusterId, storeId, rows };
+}
+
+async function withDb<T>(env: Env, workdir: string, read: (opened: ClusterDb) => T): Promise<T> {
+  const opened = await openClusterDb(env, workdir, { readOnly: true });
+  try {
+    return read(opened);
   } finally {
-    await db.close();
+    await opened.db.close();
   }
 }

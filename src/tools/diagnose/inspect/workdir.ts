@@ -25,7 +25,6 @@ import {
   manifestReport,
 } from '../../../engine/inspect/manifest-report.js';
 import { type Inspection, type InspectionScope, openInspection } from '../../../engine/inspect/open-inspection.js';
-import { measureSpace, type SpaceReport } from '../../../engine/inspect/space-report.js';
 import {
   dumpTableFile,
   inspectTableFile,
@@ -51,8 +50,7 @@ import {
 } from '../../../engine/inspect/wal-report.js';
 import { type KeyIds, keyIdsOf, workdirStats } from '../../../engine/inspect/workdir-stats.js';
 import { encodeKey } from '../../../engine/key.js';
-import { type FamilyName, resolveOptions } from '../../../engine/options.js';
-import type { History } from '../../../engine/read-state/snapshot.js';
+import type { FamilyName } from '../../../engine/options.js';
 import { sumOfBytes } from '../../../engine/sst/table-meta.js';
 import type { WorkdirStats } from '../../../engine/stats.js';
 import { createNodeEnv } from '../../../env/node-env.js';
@@ -105,19 +103,6 @@ export function checkManifest(workdir: string): ManifestCheck {
  */
 export function readValueLog(workdir: string, ratio: number): ValueLogReport {
   return inspect(workdir, { tables: false }, (inspection) => valueLogReport(inspection, ratio));
-}
-
-/**
- * Returns a breakdown of the workdir's disk usage. `kept` is the safe point of a node. @throws NokvError NOKV_NOT_FOUND
- */
-export async function readSpace(workdir: string, kept?: History, options: CheckOptions = {}): Promise<SpaceReport> {
-  const ratio = resolveOptions({}).valueLogGcRatio;
-  const inspection = openInspection(inspectorEnv(), workdir);
-  try {
-    return await measureSpace(inspection, ratio, { kept, ...options });
-  } finally {
-    inspection.close();
-  }
 }
 
 /** Returns the properties of every table in a workdir. @throws NokvError NOKV_NOT_FOUND */

@@ -336,3 +336,18 @@ it('needs an administrator, and writes one audit line on each store', async () =
   const lines = world.audit.of('audit: admin request').filter((line) => line['action'] === 'compact');
   expect(lines).toMatchObject(world.storeIds.map(() => ({ user: 'ann', step: 'start' })));
 });
+
+it('reports the share of the work that is done', async () => {
+  const world = await Loaded.start(SMALL, { stores: [1] });
+  await world.deleteHalfInLastLevel();
+  world.slowDown();
+  const shares: number[] = [];
+  await world.compact({
+    onProgress: ({ state, percent }) => void (state === 'tables' && shares.push(percent ?? NaN)),
+  });
+  expect(shares).toEqual(shares.toSorted((a, b) => a - b));
+  expect(new Set(shares).size).toBeGreaterThan(3);
+  expect(shares[0]).toBeLessThan(30);
+  expect(shares.at(-1)).toBeGreaterThan(70);
+  expect(shares.at(-1)).toBeLessThanOrEqual(100);
+});
