@@ -68,7 +68,10 @@ export default class Find extends InspectingCommand<typeof Find> {
     return { ...found, ...placeOfKey(search.key)[0] };
   }
 
-  /** Only a key of a collection needs rows to be read, so the command finds a stored key in a workdir that does not open. */
+  /**
+   * Only a key of a collection needs rows to be read, so the command finds a stored key in a workdir that does not
+   * open.
+   */
   async #key(): Promise<Pick<Search, 'key' | 'shown'>> {
     const { flags } = this;
     const { openRowCodec } = await import('../tools/decoded-rows/open-view.js');
@@ -124,8 +127,9 @@ export default class Find extends InspectingCommand<typeof Find> {
       if (i > 0) await this.text('');
       await this.text(`STORE ${storeId} at ${address}`);
       await this.#print(report, search);
-      for (const line of findingLines(report.findings, flags['key-format'], process.stdout.isTTY))
+      for (const line of findingLines(report.findings, flags['key-format'], process.stdout.isTTY)) {
         await this.text(line);
+      }
     }
     if (answers.length > 0 && failures.length > 0) await this.text('');
     for (const failure of failures) await this.paragraph(failureLine(failure), 2);

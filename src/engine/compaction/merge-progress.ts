@@ -1,6 +1,6 @@
 /**
- * Estimates how much of a manual compaction is done, from the sizes of the levels. The compaction merges each level into
- * the next one that has tables, and finally rewrites the tables of the last level that still have garbage.
+ * Estimates how much of a manual compaction is done, from the sizes of the levels. The compaction merges each level
+ * into the next one that has tables, and finally rewrites the tables of the last level that still have garbage.
  */
 
 import { sumOfBytes, type TableMeta } from '../sst/table-meta.js';

@@ -1,7 +1,7 @@
 /**
- * The store's side of `nokv space`, `nokv largest` and `nokv find` with --cluster (rpc/messages/inspect.ts). A store has
- * one run at a time, which bounds the memory and the disk reads that callers can cause. A run only reads, so stopping it
- * without proof that its caller is gone is harmless.
+ * The store's side of `nokv space`, `nokv largest` and `nokv find` with --cluster (rpc/messages/inspect.ts). A store
+ * has one run at a time, which bounds the memory and the disk reads that callers can cause. A run only reads, so
+ * stopping it without proof that its caller is gone is harmless.
  */
 
 import { ByteWriter } from '../../base/bytes/byte-writer.js';
@@ -34,8 +34,8 @@ export interface InspectionControl {
 }
 
 /**
- * Answers a question about the workdir with tagged JSON, without blocking the calling thread. After an abort, it settles
- * once it has released its memory and files.
+ * Answers a question about the workdir with tagged JSON, without blocking the calling thread. After an abort, it
+ * settles once it has released its memory and files.
  */
 export type Inspector = (store: InspectedWorkdir, question: Question, control: InspectionControl) => Promise<string>;
 

@@ -11,7 +11,9 @@ import { type IndexQuery, queryIndex } from '../decoded-rows/index-rows.js';
 import { RowFields } from '../decoded-rows/row-fields.js';
 import { timeOf } from './condition.js';
 
-/** An ISO time. It captures the character between the day and the time, and the sign, hours and minutes of an offset. */
+/**
+ * An ISO time. It captures the character between the day and the time, and the sign, hours and minutes of an offset.
+ */
 const ZONED_TIME = /^\d{4}-\d\d-\d\d([T ])[\d:.]+(?:Z|([+-])(\d\d)(?::?(\d\d))?)$/;
 const LIKE_A_DAY = /^\d{4}-\d\d-\d\d/;
 
@@ -35,8 +37,8 @@ export async function withTimeBounds<Q extends IndexQuery>(
 /**
  * Returns the JSON of a bound for the field after those with `values`. It is undefined if `typed` is not a time with a
  * zone, or the field holds no times as text.
- * @throws (rejects) NokvError NOKV_INVALID if the stored times have no zone, or are local times with another offset; the
- * errors of `queryIndex`
+ * @throws (rejects) NokvError NOKV_INVALID if the stored times have no zone, or are local times with another offset;
+ * the errors of `queryIndex`
  */
 export async function storedTimeBound(
   rows: DefinedRows,

@@ -1,6 +1,7 @@
 /** `space`, `largest` and `find` on a simulated cluster, whose stores inspect their workdirs without a thread. */
 
 import { beforeAll, describe, expect, it, vi } from 'vitest';
+import { errorToPlain } from '../../../src/base/errors.js';
 import type { UserRange } from '../../../src/base/key-range.js';
 import type { InspectCall } from '../../../src/cluster/rpc/messages/inspect.js';
 import { openDb } from '../../../src/engine/db.js';
@@ -125,7 +126,7 @@ describe('a healthy cluster', () => {
       () => world.find(utf8('mine:1'), tenant),
       () => world.inspect((one) => one.space(), credentialsOf('reader')),
     ]) {
-      refusals.push(await call().catch((error: Error) => ({ ...error, message: error.message })));
+      refusals.push(await call().catch((error: unknown) => errorToPlain(error)));
     }
     expect(refusals).toMatchObject(Array(5).fill({ code: 'NOKV_DENIED' }));
     expect(textOf([own, spaces, refusals])).not.toMatch(/salaries|secret|row\d/);

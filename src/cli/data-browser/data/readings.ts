@@ -87,8 +87,8 @@ export async function storedReading(text: string, probe: Probe): Promise<string>
 }
 
 /**
- * Like `storedReading`, for the key of a new row. `samples` are the JSON of some stored keys. Unlike a range, this tells
- * numbers from bigints, because an application that asks for one does not get the other.
+ * Like `storedReading`, for the key of a new row. `samples` are the JSON of some stored keys. Unlike a range, this
+ * tells numbers from bigints, because an application that asks for one does not get the other.
  */
 export async function newKeyReading(
   text: string,

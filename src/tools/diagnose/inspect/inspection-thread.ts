@@ -1,6 +1,6 @@
 /**
- * The thread in which a running store inspects its own workdir. It executes this module. Import it only with `import()`,
- * so that the build gives it its own file.
+ * The thread in which a running store inspects its own workdir. It executes this module. Import it only with
+ * `import()`, so that the build gives it its own file.
  *
  * Each question gets a new thread. Ending the thread stops the work at any point, and returns its memory and its files.
  */

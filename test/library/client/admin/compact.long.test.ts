@@ -343,7 +343,9 @@ it('reports the share of the work that is done', async () => {
   world.slowDown();
   const shares: number[] = [];
   await world.compact({
-    onProgress: ({ state, percent }) => void (state === 'tables' && shares.push(percent ?? NaN)),
+    onProgress: ({ state, percent }) => {
+      if (state === 'tables') shares.push(percent ?? NaN);
+    },
   });
   expect(shares).toEqual(shares.toSorted((a, b) => a - b));
   expect(new Set(shares).size).toBeGreaterThan(3);
