@@ -206,8 +206,8 @@ export default class Compact extends BaseCommand<typeof Compact> {
       format: (share) => `${Math.floor(100 * share)}%`,
       isQuiet: this.flags.quiet,
     });
-    const merge = followMerge(() => db.parts.tree.current.version.levels);
-    const shareDone = this.flags.rewrite ? followRewrite(db.parts) : () => merge.shareDone();
+    const { parts } = db;
+    const shareDone = this.flags.rewrite ? followRewrite(parts) : followMerge(() => parts.tree.current.version.levels);
     const poll = setInterval(() => progress.update(shareDone()), POLL_MS);
     try {
       await unlessAborted(this.flags.rewrite ? rewriteFiles(db) : db.compact(), signal);

@@ -35,7 +35,7 @@ export default class ClusterDown extends InspectingCommand<typeof ClusterDown> {
     const workdirs = cluster.isFromFile ? cluster.existingWorkdirs : [];
     if (workdirs.length > 0) {
       this.caution(
-        `the workdirs that lie outside --home or are older than the cluster, and with such a store all others, are kept: ${workdirs.join(', ')}`,
+        `the workdirs that lie outside --home or are older than the cluster, and their peers, are kept: ${workdirs.join(', ')}`,
       );
       this.note('the same file starts them again if all workdirs are kept; for a new cluster, move them aside first');
     }

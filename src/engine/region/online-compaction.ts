@@ -32,6 +32,8 @@ import { sumOfBytes, type TableMeta } from '../sst/table-meta.js';
 const GARBAGE_RATIO = 0.02;
 /** Covers the error in the estimate of a job's tables. */
 const SIZE_MARGIN = 1.1;
+/** The merge reads and writes the tables, whereas the pass over the last level mostly only reads them. */
+const MERGE_SHARE = 0.8;
 
 /** The part of a database that the compaction uses. */
 interface Db {
@@ -94,16 +96,14 @@ export class OnlineCompaction {
       this.historyBytes = 0;
       const counted = new Set<number>();
       const merge = followMerge(() => this.#levels(seqMax));
-      // The pass over the last level reads all that the merge leaves.
-      const mergeShare = merge.totalBytes / Math.max(1, merge.totalBytes + sumOfBytes(this.#levels(seqMax).flat()));
-      this.shareDone = () => mergeShare * merge.shareDone();
+      this.shareDone = () => MERGE_SHARE * merge();
       await this.#runAll(pick, (plan, sizes) => {
         if (!this.#isFutile(plan, sizes)) return true;
         this.historyBytes = sizes.historyBytes;
         for (const { meta } of plan.inputs) counted.add(meta.fileNumber);
         return false;
       });
-      await this.#cleanLastLevel(counted, mergeShare);
+      await this.#cleanLastLevel(counted, this.shareDone());
       this.#noteSegments();
       this.phase = 'value log';
       this.shareDone = () => 0;

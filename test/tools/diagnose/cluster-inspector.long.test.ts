@@ -128,7 +128,7 @@ describe('a healthy cluster', () => {
     ]) {
       refusals.push(await call().catch((error: unknown) => errorToPlain(error)));
     }
-    expect(refusals).toMatchObject(Array(5).fill({ code: 'NOKV_DENIED' }));
+    expect(refusals).toMatchObject(Array(5).fill({ nokv: { code: 'NOKV_DENIED' } }));
     expect(textOf([own, spaces, refusals])).not.toMatch(/salaries|secret|row\d/);
   });
 
