@@ -264,6 +264,7 @@ export const PEER_ARGS: Readonly<Record<string, string>> = {
   'backup restore': '--from ../backups',
   'cluster health': '--wait 1m',
   del: 'k',
+  find: 'k',
   get: 'k',
   import: '../rows.jsonl',
   'index drop': 'city --collection users --yes',
