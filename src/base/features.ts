@@ -30,6 +30,8 @@ export const VERSIONS = {
       clientList: 5,
       /** A node answers the view `node-keys`. A command checks the newest version that each node supports. */
       keysView: 5,
+      /** A store inspects its workdir on request. A caller checks the newest version that the one store supports. */
+      inspections: 5,
       /** A store may confirm PD's leader itself, by asking another member of PD, the witness, for its term. */
       timestampWitness: 5,
       /** A get may carry the term of the follower in its sender's process, which saves the leader a ReadIndex. */

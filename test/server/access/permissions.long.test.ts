@@ -68,7 +68,7 @@ const ALLOWED: Record<Call['kind'], readonly Identity[]> = {
   ...{ lead: ADMINS, members: ADMINS, split: ADMINS, merge: ADMINS, join: ADMINS, forget: ADMINS },
   ...{ 'drop-history': ADMINS, 'realign-time': ADMINS, recover: ADMINS, digest: ADMINS },
   ...{ ids: ADMINS, stores: ADMINS, record: ADMINS, access: ADMINS, compact: ADMINS },
-  clients: ADMINS,
+  ...{ clients: ADMINS, inspect: ADMINS },
 };
 
 const secret = sharedSecretOf(SECRET);
@@ -136,7 +136,9 @@ describe('an RPC', () => {
 
   it('is served for exactly the identities that may make it', async () => {
     for (const call of samples) {
-      const isListing = call.kind === 'stores' && call.step === 'look';
+      const isListing =
+        (call.kind === 'stores' && call.step === 'look') ||
+        (call.kind === 'inspect' && call.question.subject === 'space');
       if (call.kind === 'clients' && call.step === 'list') await expectAllowed(call, EVERYBODY);
       else await expectAllowed(call, isListing ? MONITORS : ALLOWED[call.kind]);
     }
