@@ -18,10 +18,12 @@ import {
   definitionIfReadable,
   encodeDefinition,
   type Encodings,
+  type IndexShape,
   idsOf,
   KEY_ENCODINGS,
   needsRowCheck,
   readableIdOf,
+  type RowForm,
   type StoredIndex,
   VALUE_ENCODINGS,
 } from './format/definition.js';
@@ -64,6 +66,8 @@ export const idOf = (bytes: Uint8Array): string =>
 export class CollectionLayout {
   readonly name: string;
   readonly encodings: Encodings;
+  /** The encodings, with the key and the version that this handle expects. */
+  readonly form: RowForm;
   /** The prefix of the plain collection with the same name. */
   readonly plainPrefix: Uint8Array;
   readonly definitionKey: Uint8Array;
@@ -85,9 +89,10 @@ export class CollectionLayout {
   /**
    * `parent` is the key prefix of the collection that contains this one. @throws TypeError, RangeError for a bad name
    */
-  constructor(parent: Uint8Array, name: string, { keyEncoding, valueEncoding }: Encodings) {
+  constructor(parent: Uint8Array, name: string, { keyEncoding, valueEncoding, key, version }: RowForm) {
     this.name = name;
     this.encodings = { keyEncoding, valueEncoding };
+    this.form = { keyEncoding, valueEncoding, key, version };
     this.plainPrefix = collectionPrefix(parent, name);
     this.description = JSON.stringify([idOf(parent), name, keyEncoding, valueEncoding]);
     this.definitionKey = definitionKeyOf(this.plainPrefix);
@@ -204,10 +209,12 @@ export class CollectionKeys extends CollectionLayout {
   readonly host: IndexHost;
   /** The schema that the writes of this handle must pass. It is not stored, so other handles may have another one. */
   readonly schema: StandardSchema | undefined;
+  /** The indexes that the `define` of this handle has declared, in their order. */
+  declared: readonly IndexShape[] = [];
 
   /** @throws TypeError, RangeError for a bad name */
-  constructor(host: IndexHost, name: string, encodings: Encodings, schema?: StandardSchema) {
-    super(host.prefix, name, encodings);
+  constructor(host: IndexHost, name: string, form: RowForm, schema?: StandardSchema) {
+    super(host.prefix, name, form);
     this.host = host;
     this.schema = schema;
   }

@@ -10,7 +10,7 @@ import { IN_METADATA } from '../../base/rows/metadata-key.js';
 import { BYTE_ROWS } from '../encoding/call-options.js';
 import { decodeRecord, mustMatchRecord, recordKeyOf } from '../encoding/encoding-record.js';
 import { CollectionKeys, unfinishedAdoption } from './collection-keys.js';
-import { DefinedRows } from './defined-rows.js';
+import { DefinedRows, shapeOf } from './defined-rows.js';
 import {
   decodeDefinition,
   type Definition,
@@ -19,12 +19,14 @@ import {
   type Encodings,
   KEY_ENCODINGS,
   NO_ENCODINGS,
+  type RowForm,
   VALUE_ENCODINGS,
 } from './format/definition.js';
 import { internalPrefixOf } from './format/layout.js';
 import type { ByteReads, ByteTransaction, IndexHost } from './host.js';
-import { resumeSweep } from './maintenance/backfill.js';
+import { ensureIndex, resumeSweep } from './maintenance/backfill.js';
 import { checkStepOptions, hasRows, readStep, stepsOf } from './maintenance/steps.js';
+import { IndexReader } from './read/index-reader.js';
 import { checkSchema } from './schema/validate.js';
 import type { AnyDefineOptions } from './types.js';
 import { fixedExpiry } from './write/writes.js';
@@ -35,8 +37,8 @@ const DEFAULT_KEY_ENCODING = 'ordered';
 /** It writes nothing if the collection is already defined, so read-only databases and roles can call it. */
 export async function define(host: IndexHost, name: string, options: AnyDefineOptions = {}): Promise<DefinedRows> {
   checkOptions(options);
-  const { keyEncoding, valueEncoding, adopt: mayAdopt = false, schema } = options;
-  const request = { keyEncoding, valueEncoding, mayAdopt };
+  const { keyEncoding, valueEncoding, adopt: mayAdopt = false, schema, key } = options;
+  const request = { keyEncoding, valueEncoding, key, mayAdopt };
   const unknown = new CollectionKeys(host, name, encodingsOf(request, NO_ENCODINGS));
   const found = await unknown.read((transaction) => inspect(unknown, transaction, request));
   let { definition } = found;
@@ -57,13 +59,21 @@ export async function define(host: IndexHost, name: string, options: AnyDefineOp
   const keys = new CollectionKeys(host, name, definition, schema);
   if (definition.isAdopting) await adopt(keys, options);
   await resumeSweep(keys, definition);
-  return new DefinedRows(keys);
+  const collection = new DefinedRows(keys);
+  for (const [indexName, given] of Object.entries(options.indexes ?? {})) {
+    const shape = shapeOf(indexName, 'fields' in given ? given : { fields: given });
+    await ensureIndex(keys, shape, options);
+    keys.declared = [...keys.declared, shape];
+    Object.assign(collection, { [indexName]: new IndexReader(keys, shape) });
+  }
+  return collection;
 }
 
 /** What the caller demands of the definition. */
 interface Request {
   readonly keyEncoding: Encodings['keyEncoding'] | undefined;
   readonly valueEncoding: Encodings['valueEncoding'] | undefined;
+  readonly key: RowForm['key'];
   readonly mayAdopt: boolean;
 }
 
@@ -93,7 +103,7 @@ function checkOptions(options: AnyDefineOptions): void {
   if ('~standard' in Object(options)) {
     throw typeError('Cannot define: pass the schema as an option, as in { schema: User }');
   }
-  checkStepOptions(options, 'keyEncoding', 'valueEncoding', 'adopt', 'schema');
+  checkStepOptions(options, 'keyEncoding', 'valueEncoding', 'adopt', 'schema', 'key', 'indexes');
   const { keyEncoding, valueEncoding, adopt: mayAdopt = false, schema } = options;
   if (schema !== undefined) checkSchema(schema);
   if (keyEncoding !== undefined && !KEY_ENCODINGS.includes(keyEncoding)) {
@@ -155,7 +165,7 @@ async function inspect(
   const generation = keys.host.env.random.u32();
   const empty = { generation, nextId: 1, indexes: [], garbage: [], isAdopting: hasPlainRows };
   return {
-    definition: { format: DEFINITION_FORMAT, ...keys.encodings, ...empty },
+    definition: { format: DEFINITION_FORMAT, ...keys.encodings, key: request.key, ...empty },
     isStored: false,
   };
 }

@@ -231,7 +231,7 @@ function checkName(name: string): void {
 }
 
 /** @throws TypeError, RangeError */
-function shapeOf(name: string, options: IndexOptions): IndexShape {
+export function shapeOf(name: string, options: IndexOptions): IndexShape {
   const { fields: given, unique = false } = options;
   checkName(name);
   const what = `Cannot create index "${name}"`;

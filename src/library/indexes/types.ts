@@ -56,6 +56,10 @@ export interface DefineOptions<KE = EncodingName, S = undefined> extends StepOpt
    * Moves the rows of the plain collection with this name into the defined one. Stop its writers first. Default: false.
    */
   readonly adopt?: boolean;
+  /** The field that is the key of a row, or the fields whose values form its tuple key. */
+  readonly key?: string | readonly string[];
+  /** The indexes of the collection, by name. */
+  readonly indexes?: Readonly<Record<string, readonly string[] | IndexOptions>>;
 }
 
 /** The options of any call of `define`. */

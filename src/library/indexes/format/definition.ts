@@ -11,10 +11,13 @@ import { faultOfKind, type IndexKind, isOrdinary, isSameKind, KIND_OPTIONS } fro
 export const DEFINITION_FORMAT = 1;
 /** The format while any index is not ordinary. */
 const KINDS_FORMAT = 2;
-/** The format of a collection with the encoding `object`. Release 0.10.0 would call the other formats corrupt. */
-const OBJECT_FORMAT = 3;
+/** The format of a collection with the encoding `object`, a key from fields, or a version. Release 0.10.0 refuses it. */
+const FORM_FORMAT = 3;
 /** All properties that a definition and an index may have from format 2 on. */
-const PROPERTIES = 'format keyEncoding valueEncoding generation nextId indexes garbage failedIds isAdopting'.split(' ');
+const PROPERTIES = [
+  ...'format keyEncoding valueEncoding generation nextId indexes garbage failedIds isAdopting'.split(' '),
+  ...'key version upgrading'.split(' '),
+];
 const INDEX_PROPERTIES = [...'name fields unique id state previousId healthyRebuildId'.split(' '), ...KIND_OPTIONS];
 export const KEY_ENCODINGS: readonly unknown[] = ['bytes', 'utf8', 'ordered', 'json', 'msgpack'];
 export const VALUE_ENCODINGS: readonly unknown[] = ['json', 'msgpack', 'object'];
@@ -24,6 +27,17 @@ export interface Encodings {
   readonly keyEncoding: EncodingName;
   readonly valueEncoding: 'json' | 'msgpack' | 'object';
 }
+
+/** The form of the rows of a collection, on which a handle and the stored definition must agree. */
+export interface RowForm extends Encodings {
+  /** The path of the field that is the key of a row, or the paths of the fields whose values form a tuple key. */
+  readonly key?: string | readonly string[] | undefined;
+  /** The version of the rows. Absent for 1. */
+  readonly version?: number | undefined;
+}
+
+const needsFormFormat = ({ valueEncoding, key, version }: RowForm): boolean =>
+  valueEncoding === 'object' || key !== undefined || version !== undefined;
 
 /** Stands in for the encodings of a collection in calls that decode no row. Their code is always loaded. */
 export const NO_ENCODINGS: Encodings = { keyEncoding: 'bytes', valueEncoding: 'json' };
@@ -50,7 +64,7 @@ export interface StoredIndex extends IndexShape {
   readonly healthyRebuildId?: number | undefined;
 }
 
-export interface Definition extends Encodings {
+export interface Definition extends RowForm {
   readonly format: number;
   /**
    * A random number that tells this definition from a dropped one, whose index ids it uses again. Definitions that
@@ -69,13 +83,13 @@ export interface Definition extends Encodings {
 
 /** Chooses the oldest format that can hold the encoding and the indexes, whatever `definition.format` says. */
 export function encodeDefinition(definition: Definition): Uint8Array {
-  const isOfObjects = definition.valueEncoding === 'object';
-  if (!isOfObjects && definition.indexes.every(isOrdinary)) {
+  const hasForm = needsFormFormat(definition);
+  if (!hasForm && definition.indexes.every(isOrdinary)) {
     return Buffer.from(JSON.stringify({ ...definition, format: DEFINITION_FORMAT }));
   }
   // Format 1 may have carried unknown properties, which would make format 2 unreadable.
   const indexes = definition.indexes.map((index) => only(INDEX_PROPERTIES, index));
-  const format = isOfObjects ? OBJECT_FORMAT : KINDS_FORMAT;
+  const format = hasForm ? FORM_FORMAT : KINDS_FORMAT;
   return Buffer.from(JSON.stringify({ ...only(PROPERTIES, definition), format, indexes }));
 }
 
@@ -127,10 +141,10 @@ function parsed(bytes: Uint8Array): Partial<Definition> | undefined {
 
 function fitsItsFormat(definition: Definition): boolean {
   const { format, indexes } = definition;
-  const isOfObjects = definition.valueEncoding === 'object';
-  if (format === DEFINITION_FORMAT) return !isOfObjects && indexes.every(isOrdinary);
+  const hasForm = needsFormFormat(definition);
+  if (format === DEFINITION_FORMAT) return !hasForm && indexes.every(isOrdinary);
   return (
-    format === (isOfObjects ? OBJECT_FORMAT : KINDS_FORMAT) &&
+    format === (hasForm ? FORM_FORMAT : KINDS_FORMAT) &&
     hasOnly(PROPERTIES, definition) &&
     indexes.every((index) => hasOnly(INDEX_PROPERTIES, index) && faultOfKind(index) === undefined)
   );
