@@ -16,6 +16,8 @@
     connectWithEnv,
     endOf,
     hasCode,
+    isNull,
+    range,
   });
 
 try {

@@ -13,6 +13,7 @@ import { testModify } from './modify.js';
 import { testCursors, testPages, testPrefixEnds } from './paging.js';
 import { type Shape, SHAPES } from './shapes.js';
 import { testViews } from './views.js';
+import { testWhere, testWhereRefusals } from './where.js';
 
 type Test = (title: string, body: (shape: Shape) => Promise<void>) => void;
 type Rows = DatabaseRows<string, number>;
@@ -51,6 +52,8 @@ describe.each(SHAPES)('%s', (name, start) => {
   describe('find', () => testFind(test));
   describe('filters', () => testFilters(test));
   describe('live', () => testLive(test));
+  describe('where and orderBy', () => testWhere(test));
+  describe('request data in where', () => testWhereRefusals(test));
   describe('modify', () => testModify(test));
   describe('endOf', () => testPrefixEnds(test));
   describe('range deletes', () => testRangeDeletes(test));

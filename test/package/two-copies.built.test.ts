@@ -34,7 +34,10 @@ for (const { ConflictError, hasCode, IoError, NokvError } of [one, two]) {
   assert.ok([null, 'text', new Error(), { ...error }].every((value) => !(value instanceof NokvError)));
 }
 
-for (const { endOf } of [one, two, client]) {
+const named = await first.define('named');
+await named.put('a', { n: 1 });
+for (const { endOf, isNull, range } of [one, two, client]) {
+  assert.equal(await named.count({ where: { n: range({ gt: 0 }), other: isNull } }), 1);
   assert.equal(first.collection('locks').page({ lte: endOf('k') }).rows.length, 1);
   assert.equal(await first.count({ gt: endOf('k') }), 1);
 }

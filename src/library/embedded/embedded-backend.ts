@@ -4,7 +4,7 @@ import type { Scan } from '../../engine/read/scan.js';
 import type { Backend } from '../handles/backend.js';
 import { encodeCursor } from '../queries/cursor.js';
 import { DecodedScan, decodeRowsOf } from './row-cursors.js';
-import { ScanSource } from './scan-source.js';
+import { ScanSource, TestedRows } from './scan-source.js';
 
 export const EMBEDDED_BACKEND: Backend<Scan> = {
   isAsync: false,
@@ -19,7 +19,8 @@ export const EMBEDDED_BACKEND: Backend<Scan> = {
     }
   },
   listRows(scan, format, plan) {
-    decodeRowsOf(scan, format, plan.scan.keysOnly === true);
+    const { mayMatch } = plan;
+    decodeRowsOf(scan, format, plan.scan.keysOnly === true, mayMatch && ((maker) => new TestedRows(maker, mayMatch)));
     return new ScanSource(scan, plan);
   },
 };

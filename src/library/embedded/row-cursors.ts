@@ -41,14 +41,19 @@ class DecodedRows implements RowMaker<AnyRow> {
   }
 }
 
-/** Makes a scan return decoded rows, whatever its type says. */
-export function decodeRowsOf(scan: Scan, format: RowFormat, isKeysOnly: boolean): void {
+/** Makes a scan return decoded rows, whatever its type says. `wrap` may keep rows from being decoded. */
+export function decodeRowsOf(
+  scan: Scan,
+  format: RowFormat,
+  isKeysOnly: boolean,
+  wrap = (maker: RowMaker<object>): RowMaker<object> => maker,
+): void {
   // A custom key decoder could read from the database, and so overwrite the borrowed value of its own row.
   if (isKeysOnly || (format.decodesInPlace && !format.hasCustomKeys)) {
-    scan.decodeWith(new DecodedRows(format, isKeysOnly));
+    scan.decodeWith(wrap(new DecodedRows(format, isKeysOnly)));
   } else {
     // A decoded value may refer to the bytes that its decoder was given, so only byte values can be reused.
-    scan.decodeCopiesWith((values) => new DecodedRows(format, false, values), format.hasByteValues);
+    scan.decodeCopiesWith((values) => wrap(new DecodedRows(format, false, values)), format.hasByteValues);
   }
 }
 

@@ -8,9 +8,10 @@
  */
 
 import { SCAN_PAUSED } from '../../engine/read/async-steps.js';
+import type { RowBytes, RowMaker } from '../../engine/read/row.js';
 import type { Scan } from '../../engine/read/scan.js';
-import type { PagePlan } from '../queries/page-plan.js';
-import { CHUNK_ROWS_MAX, type ListedRow, PENDING, type RowSource, type SKIPPED } from '../queries/row-source.js';
+import type { PagePlan, StoredTest } from '../queries/page-plan.js';
+import { CHUNK_ROWS_MAX, type ListedRow, PENDING, type RowSource, SKIPPED } from '../queries/row-source.js';
 
 const TURN_MS = 4;
 /** The source looks at the clock after this many rows. */
@@ -59,6 +60,25 @@ class TurnQueue {
       this.#waiters.shift()?.(this.#turnEndMs);
     } while (this.#waiters.length > 0);
     this.#isScheduled = false;
+  }
+}
+
+/** Makes SKIPPED of each row whose stored value fails a test, so that neither its key nor its value is decoded. */
+export class TestedRows implements RowMaker<object> {
+  readonly #maker: RowMaker<object>;
+  readonly #mayMatch: StoredTest;
+
+  constructor(maker: RowMaker<object>, mayMatch: StoredTest) {
+    this.#maker = maker;
+    this.#mayMatch = mayMatch;
+  }
+
+  rowOf(bytes: RowBytes, separate: Uint8Array | undefined): object {
+    const isKept =
+      separate === undefined
+        ? this.#mayMatch(bytes.valueBytes, bytes.valueStart, bytes.valueLength)
+        : this.#mayMatch(separate, 0, separate.length);
+    return isKept ? this.#maker.rowOf(bytes, separate) : (SKIPPED as unknown as object);
   }
 }
 

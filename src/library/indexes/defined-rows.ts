@@ -16,6 +16,7 @@ import { checkBody, retriesOf } from '../../engine/concurrency/attempts.js';
 import { modifyRow } from '../../engine/concurrency/modify.js';
 import { mustBeMeant, rangeToClear } from '../../engine/key-range.js';
 import { BYTE_ROWS, storedRange } from '../encoding/call-options.js';
+import { isFieldQuery } from '../queries/conditions.js';
 import { liveRows } from '../queries/key-lists.js';
 import type { CollectionKeys } from './collection-keys.js';
 import type { IndexShape } from './format/definition.js';
@@ -30,6 +31,7 @@ import { IndexReader } from './read/index-reader.js';
 import { Scope } from './txn/scope.js';
 import { type DefinedPlace, DefinedTransactionView, modifyOnCluster, transact } from './txn/transaction.js';
 import type { CollectionCheck, IndexInfo, IndexOptions, StepOptions } from './types.js';
+import { countByFields, findByFields, liveByFields } from './where/field-queries.js';
 import { type CollectionWrites, writesOf } from './write/collection-writes.js';
 import { type BatchCaller, writeMixedBatch } from './write/mixed-batch.js';
 import { modifiedRow } from './write/modify.js';
@@ -54,8 +56,8 @@ export class DefinedRows implements DefinedPlace {
   readonly #queue: CollectionWrites;
 
   static {
-    const reads = ['getMany', 'getAsync', 'getManyAsync', 'scan', 'page', 'find'] as const;
-    forwardMethods(this, [...reads, 'count', 'estimate', 'watch'], (self) => self.rows);
+    const reads = ['getMany', 'getAsync', 'getManyAsync', 'scan', 'page'] as const;
+    forwardMethods(this, [...reads, 'estimate', 'watch'], (self) => self.rows);
     forwardMethods(this, ['collection', 'collections', 'define'], (self) => self.#parent);
     forwardMethods(this, ['lock', 'tryLock', 'election'], (self) => self.#parent.locksFor(self));
     const writes = ['del', 'batch', 'modify', 'clear', 'deleteRange', 'drop', 'dropIndex', 'transaction'] as const;
@@ -93,7 +95,22 @@ export class DefinedRows implements DefinedPlace {
     return this.rows.has(key, options);
   }
 
+  find(options?: object): unknown {
+    if (!isFieldQuery(options)) return this.rows.find(options);
+    try {
+      return findByFields(this.keys, options, undefined, (plain) => this.find(plain));
+    } catch (error) {
+      return rejectedWith(error);
+    }
+  }
+
+  async count(range?: object, options?: object): Promise<number> {
+    if (!isFieldQuery(range)) return this.rows.count(range, options) as Promise<number>;
+    return countByFields(this.keys, range, options ?? {}, undefined, (plain) => this.count(plain, options));
+  }
+
   live(options: object = {}): unknown {
+    if (isFieldQuery(options)) return liveByFields(this.keys, options, (plain) => this.live(plain));
     return liveRows(this.rows.liveHost, this.currentRows, options);
   }
 

@@ -13,7 +13,7 @@ import { isPromiseLike } from '../../base/realms.js';
 import { unlessAborted } from '../../base/time/aborted.js';
 import type { RowFormat } from '../encoding/row-format.js';
 import { encodeCursor } from './cursor.js';
-import { type PagePlan, planPage } from './page-plan.js';
+import { type PagePlan, planPage, type StoredTest } from './page-plan.js';
 import { type ListedRow, PENDING, type RowSource, SKIPPED } from './row-source.js';
 import type { Filter, FindOptions, FoundPage } from './types.js';
 
@@ -32,6 +32,23 @@ export interface Search {
 export type WithRows<R extends ListedRow = ListedRow> = <T>(read: (source: RowSource<R>) => Promise<T>) => Promise<T>;
 
 const COUNT_NAMES: ReadonlySet<string> = new Set(['signal']);
+const STORED_TEST = Symbol('stored test');
+
+/** Gives a filter a test that rejects rows before they are decoded. */
+export function withStoredTest(filter: AnyFilter, test: StoredTest): AnyFilter {
+  return Object.assign(filter, { [STORED_TEST]: test });
+}
+
+export function storedTestOf({ filter }: Search): StoredTest | undefined {
+  return (filter as { readonly [STORED_TEST]?: StoredTest } | undefined)?.[STORED_TEST];
+}
+
+/** @throws TypeError */
+export function checkFilter(filter: unknown): void {
+  if (filter !== undefined && typeof filter !== 'function') {
+    throw typeError('Cannot use options: filter must be a function of the value and the key');
+  }
+}
 
 /** Validates the options of `find` or `live`. @throws TypeError, RangeError */
 export function searchOf(options: object, names: ReadonlySet<string>): Search {
@@ -40,9 +57,7 @@ export function searchOf(options: object, names: ReadonlySet<string>): Search {
   // The rows of a page always own their memory, so `reuse` has no effect, as in `page`.
   const given = options as FindOptions<unknown, unknown> & { keysOnly?: unknown; reuse?: unknown };
   const { filter, maxRead = Infinity, signal, reuse: _, ...page } = given;
-  if (filter !== undefined && typeof filter !== 'function') {
-    throw typeError('Cannot use options: filter must be a function of the value and the key');
-  }
+  checkFilter(filter);
   if (filter !== undefined && Boolean(page.keysOnly)) {
     throw typeError('Cannot use options: a filter needs the values, so leave out keysOnly');
   }

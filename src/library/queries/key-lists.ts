@@ -5,7 +5,17 @@ import { keyRangeOf } from '../../engine/key-range.js';
 import { BYTE_ROWS, callFormat } from '../encoding/call-options.js';
 import type { RowFormat } from '../encoding/row-format.js';
 import type { LiveHost } from './feeds.js';
-import { closing, countIn, countSearchOf, findIn, planSearch, type Search, searchOf, type WithRows } from './find.js';
+import {
+  closing,
+  countIn,
+  countSearchOf,
+  findIn,
+  planSearch,
+  type Search,
+  searchOf,
+  storedTestOf,
+  type WithRows,
+} from './find.js';
 import { LivePages, type ShownRow } from './live-list.js';
 import type { PagePlan } from './page-plan.js';
 import { PENDING, type RowSource, SKIPPED } from './row-source.js';
@@ -26,8 +36,14 @@ const FIND_NAMES = namesOf(`${RANGE} ${PAST} reverse limit cursor keysOnly reuse
 const COUNT_NAMES = namesOf(`${RANGE} ${PAST}`);
 const LIVE_NAMES = namesOf(`${RANGE} reverse limit signal`);
 
+function planRows(format: RowFormat, search: Search): PagePlan {
+  const plan = planSearch(format, search);
+  if (search.filter !== undefined) plan.mayMatch = storedTestOf(search);
+  return plan;
+}
+
 function rowsOf(view: ListedView, format: RowFormat, search: Search): WithRows {
-  return (read) => closing(view.openRows(planSearch(format, search), format, search.maxRead), read);
+  return (read) => closing(view.openRows(planRows(format, search), format, search.maxRead), read);
 }
 
 /** `format` has the encodings of the call. */
@@ -44,8 +60,13 @@ export async function countMatches(
   countKeys: (range: object) => Promise<number>,
 ): Promise<number> {
   const { filter, ...bounds } = range as { readonly filter?: unknown };
-  if (filter === undefined) return countKeys(bounds);
+  return filter === undefined ? countKeys(bounds) : countRows(view, range, options);
+}
+
+/** Counts by walking over the rows, which a transaction can do too. Without a filter, it reads only their keys. */
+export function countRows(view: ListedView, range: object, options: object): Promise<number> {
   const search = countSearchOf(range, options, COUNT_NAMES);
+  if (search.filter === undefined) Object.assign(search.page, { keysOnly: true });
   return countIn(rowsOf(view, callFormat(view.format, range), search), search);
 }
 
@@ -56,7 +77,7 @@ export async function countMatches(
 export function liveRows(host: LiveHost, viewNow: () => ListedView, options: object): LiveList<unknown, unknown> {
   const search = searchOf(options, LIVE_NAMES);
   const format = callFormat(viewNow().format, search.page);
-  const given = planSearch(format, search);
+  const given = planRows(format, search);
   // The range owns its bytes, so the caller may reuse those of its bounds.
   const { start, end } = keyRangeOf(given.scan);
   const { columnFamily, reverse } = given.scan;

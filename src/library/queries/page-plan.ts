@@ -19,6 +19,9 @@ const PAGE_ROWS_DEFAULT = 100;
 
 type StoredScan = { -readonly [name in keyof ScanOptions]: ScanOptions[name] };
 
+/** Tests the stored value at bytes[start, start + length). It is false only for a row that the filter would reject. */
+export type StoredTest = (bytes: Uint8Array, start: number, length: number) => boolean;
+
 export interface PagePlan extends CursorScope {
   /** The maximum number of rows of the page. */
   readonly limit: number;
@@ -29,6 +32,8 @@ export interface PagePlan extends CursorScope {
   readonly scan: ScanOptions;
   /** True if the scan must leave out the rows of collections and locks. */
   readonly isRoot?: boolean;
+  /** A list skips the rows that fail this test, without decoding them. */
+  mayMatch?: StoredTest | undefined;
 }
 
 /** `format` has the encodings of the call. @throws TypeError, RangeError; NokvError NOKV_INVALID for a bad cursor */

@@ -17,7 +17,10 @@ export interface ListedRow {
   readonly value: unknown;
 }
 
-/** Stands for an index entry that has outlived its row, or that lies in a gap of its range. */
+/**
+ * Stands for a row that fails `PagePlan.mayMatch`, and for an index entry that has outlived its row or lies in a gap of
+ * its range.
+ */
 export const SKIPPED = Symbol('skipped');
 /** Tells the caller to await `RowSource.wait` before it asks for the row again. */
 export const PENDING = Symbol('pending');

@@ -41,7 +41,9 @@ export type {
   IndexValue,
   StepOptions,
 } from '../indexes/types.js';
+export type { FieldCondition, FieldQuery, Where } from '../indexes/where/types.js';
 export type { Election, GuardedTransactionOptions, Leader, Leadership, Lock, LockOptions } from '../locks/types.js';
+export { type FieldBounds, type FieldRange, type IsNull, isNull, range } from '../queries/conditions.js';
 export type { Page } from '../queries/page-types.js';
 export type {
   Filter,

@@ -23,6 +23,7 @@ import type { LockCalls } from '../locks/types.js';
 import type { HandleCalls, TransactionCalls } from './calls.js';
 import type { DatabaseRow, DatabaseScan, DatabaseSnapshot } from './database-reads.js';
 import type {
+  DefinedCount,
   DefinedMethods,
   DefinedModify,
   DefinedRange,
@@ -272,6 +273,7 @@ export interface DefinedCollection<K, V, T extends ReadTiming = ReadTiming, I = 
 export interface DefinedTransaction<K, V, T extends ReadTiming = ReadTiming, I = V>
   extends
     DefinedReads<K, V, T, object>,
+    DefinedCount<K, V, object>,
     DefinedWrites<K, I>,
     DefinedModify<K, V, I>,
     Pick<DatabaseTransaction, 'savepoint' | 'rollbackTo' | 'commit' | typeof Symbol.dispose> {
@@ -282,5 +284,5 @@ export interface DefinedTransaction<K, V, T extends ReadTiming = ReadTiming, I =
    */
   in<CK, CV, CI = CV>(collection: DefinedCollection<CK, CV, ReadTiming, CI>): DefinedTransaction<CK, CV, T, CI>;
   in<CK, CV, F extends readonly unknown[]>(index: Index<CK, CV, F>): IndexReads<CK, CV, F, T>;
-  in<CK, CV>(collection: Place<CK, CV>): DefinedReads<CK, CV, T, InFamily> & DatabaseTransaction<CK, CV>;
+  in<CK, CV>(collection: Place<CK, CV>): DefinedReads<CK, CV, T, InFamily, unknown> & DatabaseTransaction<CK, CV>;
 }

@@ -21,6 +21,7 @@ import type {
   SparseValues,
   StepOptions,
 } from '../indexes/types.js';
+import type { FieldQuery } from '../indexes/where/types.js';
 import type { Page, PagePosition } from '../queries/page-types.js';
 import type { Filtered, FindOptions, FoundPage, LiveList, LiveOptions } from '../queries/types.js';
 import type { DatabaseRow, DatabaseScan, DatabaseSnapshot } from './database-reads.js';
@@ -182,8 +183,11 @@ export interface Index<K, V, F extends readonly unknown[], T extends ReadTiming 
   live(options?: IndexRange<F> & LiveOptions<K, V>): LiveList<K, V>;
 }
 
-/** The reads of rows. They behave like those of a plain collection. `R` is the type of their options. */
-export interface DefinedReads<K, V, T extends ReadTiming, R> {
+/**
+ * The reads of rows. They behave like those of a plain collection. `R` is the type of their options, and `Q` has
+ * further options of `find`.
+ */
+export interface DefinedReads<K, V, T extends ReadTiming, R, Q = FieldQuery<V>> {
   /** Returns the value of a key, or undefined if the key does not exist or has expired. */
   get(key: Given<K>, options?: R): Timed<V | undefined, T>;
   /** Like `get`, but also returns the version and the expiry time of the row. */
@@ -198,8 +202,24 @@ export interface DefinedReads<K, V, T extends ReadTiming, R> {
   has(key: Given<K>, options?: R): Timed<boolean, T>;
   /** Returns one page of a range of keys, and a cursor for the next page. */
   page(options?: R & DefinedRange<K> & PagePosition): Timed<Page<K, V>, T>;
-  /** Returns one page of the rows that match a filter, in key order. See docs/guides/lists.md. */
-  find(options?: R & DefinedRange<K> & FindOptions<K, V>): Promise<FoundPage<K, V>>;
+  /**
+   * Returns one page of the rows that match `where` and `filter`, sorted by `orderBy`. Without `where` and `orderBy`,
+   * it reads a range of keys in their order. See docs/guides/lists.md.
+   * @throws NOKV_INVALID if `where` is invalid, or if no key or declared index gives the order. `details.option` names
+   * the option.
+   * @throws the errors of `Index.get` if the chosen index cannot be read
+   */
+  find(options?: R & Q & DefinedRange<K> & FindOptions<K, V>): Promise<FoundPage<K, V>>;
+}
+
+/** The method `count` of a defined collection and of its view in a transaction. `R` is the type of the read options. */
+export interface DefinedCount<K, V, R> {
+  /**
+   * Counts the rows that `find` would list, exactly and in one snapshot. It reads their values only for a `filter`, and
+   * for the conditions of `where` that neither the key nor an index serves.
+   * @throws the errors of `find`
+   */
+  count(range?: FieldQuery<V> & Range<K> & Filtered<K, V> & R, options?: Abortable): Promise<number>;
 }
 
 /** The calls of a transaction that concern one defined collection. */
@@ -246,7 +266,8 @@ export interface DefinedModify<K, V, I> {
 /**
  * The methods of a defined collection that involve no transaction of the caller. `R` is the type of the read options.
  */
-export interface DefinedMethods<K, V, T extends ReadTiming, R, I = V> extends DefinedReads<K, V, T, R>, Place<K, V> {
+export interface DefinedMethods<K, V, T extends ReadTiming, R, I = V>
+  extends DefinedReads<K, V, T, R>, DefinedCount<K, V, R>, Place<K, V> {
   /** The name that was passed to `define`. */
   readonly name: string;
   /** The stored encoding of the keys. */
@@ -323,13 +344,8 @@ export interface DefinedMethods<K, V, T extends ReadTiming, R, I = V> extends De
    * @throws the errors of `clear`. Call `drop` again to finish.
    */
   drop(): Promise<void>;
-  /**
-   * Counts the rows of a range exactly, in one snapshot. With a `filter`, it reads every row, and counts those that
-   * match.
-   */
-  count(range?: Range<K> & Filtered<K, V> & R, options?: Abortable): Promise<number>;
   /** Yields the matching rows, or the first `limit` of them, and then each new state. See docs/guides/lists.md. */
-  live(options?: Range<K> & LiveOptions<K, V>): LiveList<K, V>;
+  live(options?: FieldQuery<V> & Range<K> & LiveOptions<K, V>): LiveList<K, V>;
   /** Estimates the number of rows in a range and their size from metadata. The index entries do not count. */
   estimate(range?: Range<K>): Timed<{ readonly rows: number; readonly bytes: number }, T>;
   /**

@@ -4,6 +4,7 @@ import { detach } from '../../../base/bytes/bytes.js';
 import type { Backend } from '../../handles/backend.js';
 import { ChunkSource } from '../../queries/chunk-source.js';
 import { encodeCursor } from '../../queries/cursor.js';
+import { SKIPPED } from '../../queries/row-source.js';
 import type { Row } from '../cluster-scan.js';
 import { type ByteScan, decodeRow, decodeTypedRow, DecodingScan } from './typed-scan.js';
 
@@ -26,6 +27,7 @@ export const CLUSTER_BACKEND: Backend<ByteScan> = {
     const sharesKeys = format.hasCustomKeys || format.hasByteKeys;
     return new ChunkSource(scan, plan, maxRead, (chunk) => (at) => {
       const row = chunk[at] as Row;
+      if (plan.mayMatch?.(row.value, 0, row.value.length) === false) return SKIPPED;
       const own = sharesKeys ? { ...row, key: detach(row.key, 0, row.key.length) } : row;
       return decodeRow(own, format, hasNoValue);
     });

@@ -73,7 +73,7 @@ function decodeOther(bytes: Uint8Array, start: number, length: number): unknown 
 }
 
 /** `depth` is the number of arrays and objects around the value. */
-function readValue(depth: number): unknown {
+export function readValue(depth: number): unknown {
   const { at, view } = ROW;
   const tag = view.getUint8(at);
   ROW.at = at + 1;

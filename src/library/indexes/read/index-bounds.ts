@@ -113,6 +113,11 @@ export class IndexBounds {
     this.#parts = parts.length > 1 ? parts : undefined;
   }
 
+  /** Returns the bounds that select all entries of an encoded range, and check no types. */
+  static exactly(shape: IndexShape, range: ByteRange): IndexBounds {
+    return Object.assign(new IndexBounds(shape, {}, () => []), { range });
+  }
+
   /** The ranges that together contain exactly the selected entries. */
   get ranges(): readonly ByteRange[] {
     return this.#parts?.map(boundsOf) ?? [this.range];
@@ -214,9 +219,9 @@ export class IndexBounds {
   #edgeOf(bound: Bound, bounds: readonly Bound[]): Uint8Array {
     const { values, isBehind } = bound;
     const last = values.at(-1);
-    const twin = isBehind ? asBigint(last) : asNumber(last);
+    const twin = edgeValueOf(last, isBehind);
     const isExact =
-      twin === undefined || bounds.some((other) => other.values.length > values.length && beginsWith(other, bound));
+      twin === last || bounds.some((other) => other.values.length > values.length && beginsWith(other, bound));
     const { key } = isExact ? bound : this.#encode(values.with(-1, twin));
     return isBehind ? behind(key) : key;
   }
@@ -315,6 +320,10 @@ const beginsWith = ({ key }: EncodedTuple, { key: start }: EncodedTuple): boolea
   compareArrays(key.subarray(0, start.length), start) === 0;
 
 const isSameField = (a: TypedField, b: TypedField): boolean => a.type === b.type && compareArrays(a.lead, b.lead) === 0;
+
+/** Returns the last or the first of a number and the equal bigint, and any other value as it is. */
+export const edgeValueOf = (value: unknown, isBehind: boolean): unknown =>
+  (isBehind ? asBigint(value) : asNumber(value)) ?? value;
 
 const asBigint = (value: unknown): bigint | undefined =>
   Number.isInteger(value) ? BigInt(value as number) : undefined;

@@ -9,7 +9,7 @@ import { successorOf } from '../../../base/key-range.js';
 import { keyRangeOf } from '../../../engine/key-range.js';
 import { BYTE_ROWS } from '../../encoding/call-options.js';
 import { ChunkSource } from '../../queries/chunk-source.js';
-import { closing, planSearch, type Search, type WithRows } from '../../queries/find.js';
+import { closing, planSearch, type Search, storedTestOf, type WithRows } from '../../queries/find.js';
 import { LivePages, type PositionsOf, type ShownRow } from '../../queries/live-list.js';
 import { type RowSource, SKIPPED } from '../../queries/row-source.js';
 import type { LiveList } from '../../queries/types.js';
@@ -133,7 +133,10 @@ export class IndexLists {
     }
   }
 
-  /** Opens the rows without those in the gaps of the bounds, and checks the types of the bounds after `use`. */
+  /**
+   * Opens the rows without those in the gaps of the bounds and those that fail the filter's stored test. It checks the
+   * types of the bounds after `use`.
+   */
   async #withinBounds<R extends IndexRow, T>(
     reads: ByteReads,
     rowOf: RowOf<R>,
@@ -141,8 +144,11 @@ export class IndexLists {
     use: (opened: Opened<R>) => Promise<T>,
   ): Promise<T> {
     let isEmpty = true;
+    const mayMatch = storedTestOf(this.#search);
     const opening = open((index, entry) => {
       isEmpty = false;
+      const { row } = entry;
+      if (row !== undefined && mayMatch?.(row.bytes, row.start, row.length) === false) return undefined;
       return this.#bounds.excludes(index, entry) ? undefined : rowOf(index, entry);
     });
     const opened = opening instanceof Promise ? await opening : opening;

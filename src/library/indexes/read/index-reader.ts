@@ -20,7 +20,15 @@ import { folded } from '../format/case-folding.js';
 import { type IndexShape, isSameShape } from '../format/definition.js';
 import { hasEntry, hasFields, isIndexable, writeClaim } from '../format/entries.js';
 import { kindOf } from '../format/index-kinds.js';
-import type { ByteReads, ByteTransaction, DirectReads, IndexReads, IndexScan, JoinedEntry } from '../host.js';
+import type {
+  ByteRange,
+  ByteReads,
+  ByteTransaction,
+  DirectReads,
+  IndexReads,
+  IndexScan,
+  JoinedEntry,
+} from '../host.js';
 import { contradiction, missingIndex, unreadableIndex } from '../index-errors.js';
 import { Scope } from '../txn/scope.js';
 import { type GivenRange, IndexBounds } from './index-bounds.js';
@@ -158,15 +166,15 @@ export class IndexReader implements IndexShape {
     return this.#count(given, options, undefined);
   }
 
-  #count(given: unknown, options: object, scope: Scope | undefined): Awaitable<number> {
+  #count(given: unknown, options: object, scope: Scope | undefined, encoded?: ByteRange): Awaitable<number> {
     const names = (scope === undefined ? NAMES : NAMES_IN_TRANSACTION).count;
     const search = countSearchOf(given as object, options, names);
     if (search.filter === undefined) {
       const { filter: _, ...bounds } = given as { readonly filter?: undefined };
-      const range = this.#range(bounds, names);
+      const range = this.#range(bounds, names, encoded);
       return scope === undefined ? range.count(options) : range.countIn(scope, options);
     }
-    const lists = this.#lists(search);
+    const lists = this.#lists(search, encoded);
     return countIn(scope === undefined ? lists.rows() : lists.rowsIn(scope), search);
   }
 
@@ -179,8 +187,23 @@ export class IndexReader implements IndexShape {
     return this.#lists(searchOf(given, LIVE_NAMES)).live();
   }
 
-  #lists(search: Search): IndexLists {
-    return new IndexLists(this.keys, this.#checks, search, this.#select(search.page, NAMES.page));
+  /** Like `find`, for the encoded range that the planner of `where` has computed. `scope` is that of a transaction. */
+  findWithin(range: ByteRange, given: object, scope: Scope | undefined): Promise<unknown> {
+    const search = searchOf(given, NAMES.find);
+    const lists = this.#lists(search, range);
+    return findIn(scope === undefined ? lists.rows() : lists.rowsIn(scope), search);
+  }
+
+  countWithin(range: ByteRange, given: object, options: object, scope: Scope | undefined): Awaitable<number> {
+    return this.#count(given, options, scope, range);
+  }
+
+  liveWithin(range: ByteRange, given: object): unknown {
+    return this.#lists(searchOf(given, LIVE_NAMES), range).live();
+  }
+
+  #lists(search: Search, encoded?: ByteRange): IndexLists {
+    return new IndexLists(this.keys, this.#checks, search, this.#select(search.page, NAMES.page, encoded));
   }
 
   /** Implements `LayeredPlace`. */
@@ -202,8 +225,8 @@ export class IndexReader implements IndexShape {
     };
   }
 
-  #range(given: unknown, names: ReadonlySet<string>): IndexRange {
-    return new IndexRange(this.keys, this.#select(given, names), this.#checks);
+  #range(given: unknown, names: ReadonlySet<string>, encoded?: ByteRange): IndexRange {
+    return new IndexRange(this.keys, this.#select(given, names, encoded), this.#checks);
   }
 
   /** Returns the reads of the snapshot that the options of a lookup name, if any. */
@@ -368,13 +391,16 @@ export class IndexReader implements IndexShape {
     return (this.#known = readable);
   }
 
-  /** The result shares no memory with the bounds of the caller. @throws TypeError */
-  #select(given: unknown, names: ReadonlySet<string>): Selection {
+  /** The result shares no memory with the bounds of the caller. `encoded` replaces them. @throws TypeError */
+  #select(given: unknown, names: ReadonlySet<string>, encoded?: ByteRange): Selection {
     checkNames(given as object, names);
     const { prefix, gte, gt, lte, lt, snapshot, ...options } = given as GivenRange & Pick<Selection, 'snapshot'>;
     const tupleOf = (bound: unknown): readonly unknown[] => this.#tupleOf(bound, false);
     const hasBigints = this.keys.encodings.valueEncoding !== 'json';
-    const bounds = new IndexBounds(this, { prefix, gte, gt, lte, lt }, tupleOf, hasBigints);
+    const bounds =
+      encoded === undefined
+        ? new IndexBounds(this, { prefix, gte, gt, lte, lt }, tupleOf, hasBigints)
+        : IndexBounds.exactly(this, encoded);
     return { bounds, snapshot, options: Object.assign(options, bounds.range) };
   }
 

@@ -7,10 +7,13 @@ import { andThen, type Awaitable } from '../../../base/awaitable.js';
 import { retriesOf } from '../../../engine/concurrency/attempts.js';
 import { modifyInTransaction } from '../../../engine/concurrency/modify-in-transaction.js';
 import { type ModifyOptions, modifyRow } from '../../../engine/concurrency/modify.js';
+import { isFieldQuery } from '../../queries/conditions.js';
+import { countRows, type ListedView } from '../../queries/key-lists.js';
 import { DeferredScan } from '../cluster/deferred-scan.js';
 import type { CollectionKeys } from '../collection-keys.js';
 import { copied } from '../copied-argument.js';
 import type { DecodedReads, RunOptions } from '../host.js';
+import { countByFields, findByFields } from '../where/field-queries.js';
 import { afterEarlierWrites } from '../write/collection-writes.js';
 import { modifiedRow } from '../write/modify.js';
 import { DELETED, rangeWriteOf, WRITE_NAMES, writeOf } from '../write/writes.js';
@@ -125,7 +128,15 @@ export class DefinedTransactionView {
   }
 
   async find(options?: object): Promise<unknown> {
+    if (isFieldQuery(options)) return findByFields(this.#keys, options, this.#scope, (plain) => this.find(plain));
     return await this.#read('find', options);
+  }
+
+  async count(range: object = {}, options: object = {}): Promise<number> {
+    if (isFieldQuery(range)) {
+      return countByFields(this.#keys, range, options, this.#scope, (plain) => this.count(plain, options));
+    }
+    return this.#scope.readRows((own) => countRows(this.#rows as DecodedReads & ListedView, own, options), range);
   }
 
   scan(options?: object): ReturnType<DecodedReads['scan']> {
