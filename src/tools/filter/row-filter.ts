@@ -18,6 +18,14 @@ export interface RowFilter {
    * condition once it has read all its rows.
    */
   readonly mismatch?: () => FieldTypes | undefined;
+  /**
+   * Returns true if these rows prove that no condition has a mismatch, so that a search may skip rows. Otherwise, the
+   * filter forgets them.
+   */
+  readonly settleTypes?: <R>(rows: readonly R[], valueOf: (row: R) => unknown) => boolean;
+  readonly conditions?: readonly Condition[];
+  /** The path of the defined collection whose key and indexes may serve the conditions. `viewFilter` sets it. */
+  readonly collection?: readonly string[];
 }
 
 export interface FilterRules {
@@ -71,7 +79,7 @@ export function rowFilter(
   const conditions = where.map((source) => {
     const condition = parseCondition(source);
     const types = new FieldTypes(source, condition, hasNumbersAsText);
-    return { test: testOf(condition, compare), types, watch: someField(condition.path, types.see) };
+    return { source, condition, test: testOf(condition, compare), types, watch: someField(condition.path, types.see) };
   });
   const hasText = text === '' ? undefined : textSearch(text);
   const matches: RowFilter = (key, value) => {
@@ -80,7 +88,19 @@ export function rowFilter(
     for (const { test } of conditions) if (!test(value)) return false;
     return hasText === undefined || hasText(value) || hasText(key);
   };
-  return Object.assign(matches, { mismatch: () => conditions.find(({ types }) => types.isMismatched)?.types });
+  const settleTypes: RowFilter['settleTypes'] = (rows, valueOf) => {
+    const isSettled = conditions.every(({ source, condition, types }) => {
+      const isOfType = someField(condition.path, new FieldTypes(source, condition, hasNumbersAsText).see);
+      return types.isSettled || rows.some((row) => isOfType(valueOf(row)));
+    });
+    if (isSettled) for (const { types } of conditions) types.isSettled = true;
+    return isSettled;
+  };
+  return Object.assign(matches, {
+    mismatch: () => conditions.find(({ types }) => types.isMismatched)?.types,
+    settleTypes,
+    conditions: conditions.map(({ condition }) => condition),
+  });
 }
 
 function isTooLong(text: string): boolean {

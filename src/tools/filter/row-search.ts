@@ -3,6 +3,8 @@
  * converted for display, which costs more than the filter itself.
  */
 
+import type { StoredRow } from '../../engine/read/row.js';
+import type { RowRange } from '../../engine/requests.js';
 import {
   type AppView,
   type DecodedRow,
@@ -34,9 +36,36 @@ export function searchView(
   if (search === undefined) return view.scan(source, range);
   const { limit = Infinity, keysOnly = false, ...bounds } = range;
   if ('storedRange' in view) {
-    return searchStored(view, source.scan(view.storedRange(bounds)), { limit, keysOnly }, search);
+    return searchStored(
+      view,
+      candidatesOf(view, source, view.storedRange(bounds), search),
+      { limit, keysOnly },
+      search,
+    );
   }
   return matchingPages(view.scan(source, bounds), decodedRedisKey, limit, search);
+}
+
+/**
+ * Yields the rows of a stored range that may match, in the order of its scan. In a defined collection, the key or an
+ * index may leave out others. `onPage` then learns of the rows that were read to decide that.
+ */
+export async function* candidatesOf(
+  codec: RowCodec,
+  source: RowSource,
+  range: RowRange,
+  { matches, onPage }: Pick<RowSearch, 'matches'> & Partial<RowSearch>,
+): AsyncGenerator<readonly StoredRow[], void, void> {
+  if (matches.collection !== undefined) {
+    const { narrowedRows, SAMPLE_ROWS } = await import('./narrowed-rows.js');
+    const pages = await narrowedRows(source, codec, matches, range);
+    if (pages !== undefined) {
+      await onPage?.(SAMPLE_ROWS);
+      yield* pages;
+      return;
+    }
+  }
+  yield* source.scan(range);
 }
 
 /**

@@ -22,6 +22,9 @@ export interface FilterFlags {
 export function viewFilter(flags: ViewFlags & FilterFlags): RowFilter | undefined {
   const { where = [], contains, 'value-encoding': encoding = 'bytes' } = flags;
   const filter = rowFilter(where, contains, { hasNumbersAsText: isRedisView(flags) });
+  if (filter !== undefined && flags.isDefined === true && where.length > 0) {
+    Object.assign(filter, { collection: flags.collection });
+  }
   if (isShownAsJson(encoding) || isRedisView(flags)) return filter;
   const conditions = where.map(parseCondition);
   const hasField = conditions.some(({ path }) => path.length > 0);

@@ -62,7 +62,11 @@ export class ClusterRows implements RowStore {
     if (this.#past.asOf !== undefined) return work(this);
     const transaction = this.#client.begin({ readOnly: true });
     try {
-      return await work(readsOf(transaction, this.notes));
+      const getMany: RowSnapshot['getMany'] = async (keys) =>
+        (await transaction.getEntries(keys)).map(
+          (row, at) => row && { key: keys[at] as Uint8Array, value: row.value, expiresAt: row.expiresAt },
+        );
+      return await work({ ...readsOf(transaction, this.notes), getMany });
     } finally {
       transaction.rollback();
     }

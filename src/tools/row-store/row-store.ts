@@ -46,7 +46,7 @@ export interface RowStore {
 
   /**
    * Runs `work` with reads that all see one snapshot. A store omits the method if no other process can change what it
-   * reads. The rows may lack their expiry times.
+   * reads. Only `getMany` is sure to return expiry times.
    */
   atSnapshot?<T>(work: (rows: Omit<RowSnapshot, 'close'>) => Promise<T>): Promise<T>;
 
@@ -67,6 +67,8 @@ export interface RowStore {
 /** The reads of an export. All of them see one snapshot. */
 export interface RowSnapshot extends Pick<RowStore, 'get' | 'scan' | 'close'> {
   readonly notes?: Pick<ImportNotes, 'columnFamily'>;
+  /** Reads rows of the default column family together, with their expiry times. A snapshot of a cluster has it. */
+  getMany?(keys: readonly Uint8Array[]): Promise<(StoredRow | undefined)[]>;
 }
 
 export type FoundRow = Pick<StoredRow, 'value' | 'expiresAt'>;

@@ -29,6 +29,20 @@ it('finds text keys by their digits, and goes to them', async () => {
   await expect(keysOf({ prefix: '["a"' })).rejects.toThrow('as JSON');
 });
 
+it('filters through an index, and pages in key order', async () => {
+  const { ui, rows, keysOf } = await start();
+  await rows.index('group', { fields: ['group', 'rank'] });
+  await rows.batch(
+    Array.from({ length: 600 }, (_, n) => ({ type: 'put', key: n, value: { group: `g${n % 150}`, rank: -n } })),
+  );
+  const query = queryOf(['rows'], { where: ['group=g7'] });
+  expect(await keysOf(query)).toEqual(['7', '157', '307', '457']);
+  const first = await ui.page(query, FIRST, 1);
+  expect(await keysOf(query, { kind: 'after', at: first.rows[0]!.position }, 2)).toEqual(['157', '307']);
+  expect(await keysOf({ ...query, isDescending: true, text: '5' })).toEqual(['457', '157']);
+  await expect(keysOf({ where: ['group=7'] })).rejects.toThrow('the field is always text');
+});
+
 it('pages and counts a prefix that both a number and texts have', async () => {
   const { ui, rows, keysOf } = await start();
   for (const key of [7, 8, '6', '7a', '7b', '8']) await rows.put(key, {});

@@ -20,6 +20,7 @@ import { EncodedView } from '../../../tools/decoded-rows/encoded-view.js';
 import { countIndex, openCollection, queryIndex } from '../../../tools/decoded-rows/index-rows.js';
 import { withEncodings } from '../../../tools/decoded-rows/recorded-encodings.js';
 import type { RowFilter } from '../../../tools/filter/row-filter.js';
+import { candidatesOf } from '../../../tools/filter/row-search.js';
 import { encodeRow } from '../../../tools/json-lines/row-line.js';
 import type { RowStore } from '../../../tools/row-store/row-store.js';
 import { parseText } from '../../format/key-format.js';
@@ -71,7 +72,7 @@ export class CollectionTable implements Table {
     return new CollectionTable(store, flags, info, defined);
   }
 
-  async *walk(query: Query, start: Start): AsyncGenerator<readonly FoundRow[], void, void> {
+  async *walk(query: Query, start: Start, conditions?: RowFilter): AsyncGenerator<readonly FoundRow[], void, void> {
     const { position, isReverse: reverse, limit } = start;
     if (query.index !== undefined) {
       const rows = this.#mustBeDefined();
@@ -88,13 +89,10 @@ export class CollectionTable implements Table {
     const from = rangeFrom(position && this.storedKey(position), start);
     const ranges = this.#rangesOf(query.prefix).map((range) => intersectRanges(range, from));
     for (const range of reverse ? ranges.reverse() : ranges) {
-      if (!isEmptyRange(range)) {
-        yield* this.#store.scan({
-          ...boundsOf(range),
-          reverse,
-          ...(limit < Infinity && { limit }),
-        });
-      }
+      if (isEmptyRange(range)) continue;
+      const bounds = { ...boundsOf(range), reverse };
+      if (conditions !== undefined) yield* candidatesOf(this.view, this.#store, bounds, { matches: conditions });
+      else yield* this.#store.scan({ ...bounds, ...(limit < Infinity && { limit }) });
     }
   }
 

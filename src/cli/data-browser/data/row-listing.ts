@@ -112,7 +112,7 @@ export class RowListing {
   }
 
   async *#steps(start: Start): AsyncGenerator<Step, void, void> {
-    for await (const read of this.#table.walk(this.#query, start)) {
+    for await (const read of this.#table.walk(this.#query, start, this.#meets)) {
       yield { read, ...(await this.#select(read)) };
       await this.#clock.nextTurn();
       this.#signal.throwIfAborted();

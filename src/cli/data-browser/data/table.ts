@@ -47,8 +47,15 @@ export interface Table {
   readonly info: PlaceInfo;
   /** The place in the terms of the data commands, with the encodings in use. */
   readonly flags: ViewFlags;
-  /** Yields the rows that the bounds of the query select, in non-empty pages. It does not apply the filter. */
-  walk(query: Query, start: Start): AsyncIterable<readonly FoundRow[]> | Iterable<readonly FoundRow[]>;
+  /**
+   * Yields the rows that the bounds of the query select, in non-empty pages. It does not apply the filter, but may skip
+   * rows that cannot meet `conditions`.
+   */
+  walk(
+    query: Query,
+    start: Start,
+    conditions?: RowFilter,
+  ): AsyncIterable<readonly FoundRow[]> | Iterable<readonly FoundRow[]>;
   /** Returns the number of rows that `walk` would yield, or null if that would take long. */
   count(query: Query, signal: AbortSignal): Promise<RowCount | null>;
   select(rows: readonly FoundRow[], filter: RowFilter): Promise<Selection>;
