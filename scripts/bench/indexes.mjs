@@ -4,6 +4,7 @@
  *
  *   npm run bench:indexes -- --better-sqlite3 ../other/node_modules/better-sqlite3
  *   npm run bench:indexes -- --lists
+ *   npm run bench:indexes -- --where --baseline ../nokv-0.10.0
  *   npm run bench:indexes -- --cluster
  *
  * The rows are users of about 170 bytes of JSON, with the indexes (email) and (address.city, joined). SQLite has these
@@ -49,6 +50,15 @@
  *   async scan       like scan, but with `for await`, which yields to the event loop as `find` does
  *   count            per row: the rows of a city that meet the filter of one in 20 (scan)
  *
+ * With --where, it measures `where` on rows with the default encoding, and the last column again has the ratio to the
+ * reference in brackets. A baseline and SQLite run the reference in both lines.
+ *
+ *   index                the index's own `find`: 20 rows of a city from a random date, or 1 row by its e-mail address
+ *   where                the same with `where` and `orderBy` (index)
+ *   json filter          per row: all rows of a `json` collection in key order, with a filter function that none meets
+ *   where on a number,   per row: the same with `where`, on a number or on the text of a nested field (json filter)
+ *   where on text
+ *
  * With --cluster, it measures puts per second on three local stores instead, with and without the indexes, and counts
  * the calls that fail. 64 writers share one client or four. Each writer has 10 keys of its own, or all compete for 100
  * hot keys. With --baseline, the two builds take turns, each with its own cluster and clients. The ratios are those of
@@ -67,6 +77,7 @@ import { inTemporaryDirectory, median, printTable } from '../lib/rounds.mjs';
 import { flagsOf, integerOf, orUsage } from '../lib/usage.mjs';
 import { mustBeBuilt } from '../lib/ycsb.mjs';
 import { measureLists } from './indexes/lists.mjs';
+import { WHERE_WORKLOADS } from './indexes/where.mjs';
 
 const WORKLOADS = ['lookup', 'page', 'put', 'put 64', 'plain put', 'plain put 64', 'get and put', 'modify'];
 const TAG_WORKLOADS = ['tag count', 'tag page', 'updated count'];
@@ -96,6 +107,7 @@ const flags = flagsOf(import.meta.url, {
   rows: { type: 'string', default: '20000' },
   rounds: { type: 'string' },
   lists: { type: 'boolean', default: false },
+  where: { type: 'boolean', default: false },
   cluster: { type: 'boolean', default: false },
   regions: { type: 'string', default: '4' },
   seconds: { type: 'string', default: '2' },
@@ -109,6 +121,9 @@ const settings = orUsage(import.meta.url, () => {
   if (flags.lists && (flags.cluster || flags.baseline !== undefined)) {
     throw new RangeError('--lists takes neither --cluster nor --baseline');
   }
+  if (flags.where && (flags.cluster || flags.lists)) {
+    throw new RangeError('--where takes neither --cluster nor --lists');
+  }
   if (!['1', '4'].includes(flags.regions)) throw new RangeError('--regions must be 1 or 4');
   mustBeBuilt(ROOT);
   if (flags.baseline !== undefined) mustBeBuilt(resolve(flags.baseline));
@@ -116,6 +131,7 @@ const settings = orUsage(import.meta.url, () => {
     count: integerOf(flags, 'rows', 200, 10_000_000),
     rounds: integerOf({ rounds: flags.cluster ? '3' : '7', ...flags }, 'rounds', 1, 1000),
     lists: flags.lists,
+    where: flags.where,
     regions: Number(flags.regions),
     seconds: integerOf(flags, 'seconds', 1, 3600),
     port: flags.port === undefined ? undefined : integerOf(flags, 'port', 1024, 65_000),
@@ -175,7 +191,11 @@ async function compare(base) {
       await ask(processes.get(engine));
     }
     const title = `${settings.count} users, durability os: microseconds of CPU per call`;
-    const table = flags.lists ? measureLists(processes, WARM_ROUNDS, settings.rounds) : measure(processes);
+    const workloads = flags.where ? WHERE_WORKLOADS : undefined;
+    const table =
+      flags.lists || flags.where
+        ? measureLists(processes, WARM_ROUNDS, settings.rounds, workloads)
+        : measure(processes);
     printTable(title, await table, flags.json);
   } finally {
     await killAll([...processes.values()]);

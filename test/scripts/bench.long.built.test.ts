@@ -103,6 +103,17 @@ describe.runIf(IS_FULL)('the benchmarks', DRIVER_TIMEOUT, () => {
     ]);
   });
 
+  it('bench:indexes --where compares where with an index and with a filter', async () => {
+    const [rows = {}] = await tablesOf('indexes --where --rows 200');
+    const compared = Object.keys(rows).filter((name) => rows[name]?.['NoKV / reference']);
+    expect(compared).toEqual([
+      'where, 20 rows',
+      'where, 1 row',
+      'where on a number, per row',
+      'where on text, per row',
+    ]);
+  });
+
   it('bench:indexes --lists compares find with page and scan', async () => {
     const [rows = {}] = await tablesOf('indexes --lists --rows 200');
     const compared = Object.keys(rows).filter((name) => rows[name]?.['NoKV / reference']);

@@ -9,11 +9,12 @@ import { pathToFileURL } from 'node:url';
 import { MIB, sqliteAt } from '../app-reads/engines.mjs';
 import { listsInNokv, listsInSqlite } from './lists.mjs';
 import { collectionsOf, PAGE_ROWS } from './users.mjs';
+import { whereInNokv, whereInSqlite } from './where.mjs';
 
 const CACHE_MIB = 64;
 
-async function openNokv({ directory, checkout }) {
-  const { open } = await import(pathToFileURL(join(checkout, 'dist/index.js')).href);
+async function openNokv({ engine, directory, checkout }) {
+  const { open, range } = await import(pathToFileURL(join(checkout, 'dist/index.js')).href);
   const db = await open(directory, { cacheBytes: CACHE_MIB * MIB, durability: 'os' });
   const { indexed, plain, byEmail, byCity } = await collectionsOf(db);
   const tableOf = (collection) => ({
@@ -37,6 +38,7 @@ async function openNokv({ directory, checkout }) {
       };
     },
     openLists: () => listsInNokv(db),
+    openWhere: () => whereInNokv(db, engine === 'baseline' ? undefined : range),
     flush: () => db.flush(),
     settle: () => db.settle(),
     compact: () => db.compact(),
@@ -100,6 +102,7 @@ function openSqlite(settings) {
     page: (city, from) => byCity.all(city, from).map(rowOf),
     openTagged: () => taggedInSqlite(db),
     openLists: () => listsInSqlite(db),
+    openWhere: () => whereInSqlite(db),
   };
 }
 

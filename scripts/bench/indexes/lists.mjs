@@ -30,7 +30,7 @@ const WORKLOADS = {
   'find by key, per row': { calls: 2, beside: 'scan by key, per row' },
 };
 
-const weigh = (rows) => rows.reduce((sum, { key, value }) => sum + key.length + value.visits, 0);
+export const weigh = (rows) => rows.reduce((sum, { key, value }) => sum + key.length + value.visits, 0);
 /** The visits of a user are uniform below 500. */
 const isRare = (user) => user.visits < 25;
 const isNever = (user) => user.visits < 0;
@@ -144,16 +144,16 @@ export async function roundsOf(lists, count) {
 }
 
 /** Every round runs all workloads, so that each ratio pairs two times that were measured close together. */
-export async function measureLists(processes, warmRounds, rounds) {
+export async function measureLists(processes, warmRounds, rounds, workloads = WORKLOADS) {
   const measured = [];
   for (let round = -warmRounds; round < rounds; round++) {
     const times = new Map();
     const engines = round % 2 === 0 ? [...processes] : [...processes].reverse();
-    for (const workload of Object.keys(WORKLOADS)) times.set(workload, await takeTurns(engines, workload, 0, 1));
+    for (const workload of Object.keys(workloads)) times.set(workload, await takeTurns(engines, workload, 0, 1));
     if (round >= 0) measured.push((workload, name = 'NoKV') => times.get(workload).get(name)[0]);
   }
   const table = {};
-  for (const [workload, { beside }] of Object.entries(WORKLOADS)) {
+  for (const [workload, { beside }] of Object.entries(workloads)) {
     const row = (table[workload] = {});
     for (const [name] of processes) {
       row[name] = median(measured.map((us) => us(workload, name)));

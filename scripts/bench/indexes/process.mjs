@@ -9,6 +9,7 @@ import { below, randomOf } from '../app-reads/data-sets.mjs';
 import { ENGINES } from './engines.mjs';
 import { roundsOf } from './lists.mjs';
 import { keyOf, taggedOf, userOf } from './users.mjs';
+import { whereRoundsOf } from './where.mjs';
 
 const CONCURRENT_PUTS = 64;
 const FILL_ROWS = 1000;
@@ -125,12 +126,12 @@ async function execute({ flush, loadTags, updateTags, reload, workload, round })
   return measure(WORKLOADS[workload](randomOf(seed)));
 }
 
-/** Loads the table of `--lists`, and returns the function that executes its commands. */
+/** Loads the table of `--lists` or `--where`, and returns the function that executes its commands. */
 async function loadLists() {
-  const lists = await db.openLists();
+  const lists = await (settings.where ? db.openWhere() : db.openLists());
   await fill(lists, count);
   await db.compact?.();
-  const roundOf = await roundsOf(lists, count);
+  const roundOf = await (settings.where ? whereRoundsOf : roundsOf)(lists, count);
   // All engines get the same commands, so they draw the same keys.
   const random = randomOf(1);
   return ({ workload }) => measure(roundOf(workload, random));
@@ -143,6 +144,6 @@ async function loadUsers() {
   return execute;
 }
 
-const respond = await (settings.lists ? loadLists() : loadUsers());
+const respond = await (settings.lists || settings.where ? loadLists() : loadUsers());
 process.on('message', async (command) => process.send(await respond(command)));
 process.send({});
