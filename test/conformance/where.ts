@@ -85,8 +85,9 @@ export function testWhere(test: Test): void {
     const queries = [{ where: { tenant: 'a', room: 'x' } }, { where: { tenant: 'a', id: range({ lt: 3 }) } }];
     await bookings.transaction(async (txn) => {
       txn.del(['a', 0]);
-      for (const query of queries)
+      for (const query of queries) {
         expect([await txn.count(query), (await txn.find(query)).rows.length]).toEqual([2, 2]);
+      }
       expect(await txn.count()).toBe(17);
       expect(await txn.count({ prefix: ['a'], filter: ({ room }) => room === 'y' })).toBe(3);
     });
@@ -181,7 +182,8 @@ export function testWhereRefusals(test: Test): void {
       { lt: {} },
       { lt: isNull },
     ];
-    for (const bounds of bad) await expectRefused(bookings, { where: { id: range(bounds as object) } }, REFUSED);
+    for (const bounds of bad)
+      await expectRefused(bookings, { where: { id: range<number>(bounds as object) } }, REFUSED);
     await expectRefused(bookings, { where: { id: range({ gt: undefined }), room: range({ gt: '' }) } }, REFUSED);
     expect(await bookings.count({ where: { tenant: 'a', id: range({ gt: undefined }) } })).toBe(6);
     const others = [

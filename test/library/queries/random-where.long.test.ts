@@ -94,15 +94,16 @@ class Run {
     expect(rest, label).toEqual(paged.slice(paged.length - rest.length));
   }
 
-  /** Follows lists while another program writes. A list that misses a change leaves the simulation waiting, which fails. */
+  /** Follows lists while another program writes. The simulation fails if a list misses a change and keeps waiting. */
   async follow(other: Rows): Promise<void> {
     const lists: { query: Query; options: object; list: LiveList<unknown, Row>; shown?: string }[] = [];
     while (lists.length < LISTS) {
       const query = this.#model.randomQuery();
       const options = { ...optionsOf(query), reverse: query.reverse };
       const limited = { ...options, ...(this.#random.chance(1, 2) && { limit: 3 }) };
-      if (this.#model.examinedBy(query) !== undefined)
+      if (this.#model.examinedBy(query) !== undefined) {
         lists.push({ query, options: limited, list: this.#rows.live(limited) });
+      }
     }
     for (let step = 0; step < 4; step++) {
       if (step > 0) await other.batch(this.change(6));

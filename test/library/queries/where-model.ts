@@ -119,7 +119,7 @@ export class Model {
 
   randomQuery(): Query {
     const random = this.#random;
-    const { fields = [] } = pick(random, this.#paths);
+    const { fields } = pick(random, this.#paths);
     const valueFor = (field: string): unknown =>
       field === 'id' && random.chance(4, 5)
         ? this.#randomId()
