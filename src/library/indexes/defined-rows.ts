@@ -16,7 +16,7 @@ import { checkBody, retriesOf } from '../../engine/concurrency/attempts.js';
 import { modifyRow } from '../../engine/concurrency/modify.js';
 import { mustBeMeant, rangeToClear } from '../../engine/key-range.js';
 import { BYTE_ROWS, storedRange } from '../encoding/call-options.js';
-import { isFieldQuery } from '../queries/conditions.js';
+import { isFieldQuery } from '../queries/find.js';
 import { liveRows } from '../queries/key-lists.js';
 import type { CollectionKeys } from './collection-keys.js';
 import type { IndexShape } from './format/definition.js';

@@ -4,7 +4,7 @@
  * the global registry, so every copy of the library recognizes it.
  */
 
-const CONDITION = Symbol.for('nokv.condition');
+export const CONDITION = Symbol.for('nokv.condition');
 
 /** The bounds of `range`. Give at most one for each end. A bound that is undefined leaves its end open. */
 export interface FieldBounds<T> {
@@ -58,13 +58,3 @@ export function range<T extends boolean | number | string | bigint | Date | Uint
 
 /** The condition of `where` that a field is null, undefined or missing. */
 export const isNull = conditionOf('IsNull', null) as IsNull;
-
-/** Returns the bounds of a range, null for `isNull`, and undefined for any other object. */
-export function boundsIn(value: object): Readonly<Record<string, unknown>> | null | undefined {
-  return (value as { readonly [CONDITION]?: Record<string, unknown> | null })[CONDITION];
-}
-
-/** True if the options of a call have `where` or `orderBy`, even an undefined one. */
-export function isFieldQuery(options: unknown): options is { readonly where: unknown } | { readonly orderBy: unknown } {
-  return typeof options === 'object' && options !== null && ('where' in options || 'orderBy' in options);
-}

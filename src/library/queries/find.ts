@@ -43,6 +43,11 @@ export function storedTestOf({ filter }: Search): StoredTest | undefined {
   return (filter as { readonly [STORED_TEST]?: StoredTest } | undefined)?.[STORED_TEST];
 }
 
+/** True if the options of a call have `where` or `orderBy`, even an undefined one. */
+export function isFieldQuery(options: unknown): options is { readonly where: unknown } | { readonly orderBy: unknown } {
+  return typeof options === 'object' && options !== null && ('where' in options || 'orderBy' in options);
+}
+
 /** @throws TypeError */
 export function checkFilter(filter: unknown): void {
   if (filter !== undefined && typeof filter !== 'function') {

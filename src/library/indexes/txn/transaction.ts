@@ -7,7 +7,7 @@ import { andThen, type Awaitable } from '../../../base/awaitable.js';
 import { retriesOf } from '../../../engine/concurrency/attempts.js';
 import { modifyInTransaction } from '../../../engine/concurrency/modify-in-transaction.js';
 import { type ModifyOptions, modifyRow } from '../../../engine/concurrency/modify.js';
-import { isFieldQuery } from '../../queries/conditions.js';
+import { isFieldQuery } from '../../queries/find.js';
 import { countRows, type ListedView } from '../../queries/key-lists.js';
 import { DeferredScan } from '../cluster/deferred-scan.js';
 import type { CollectionKeys } from '../collection-keys.js';

@@ -7,7 +7,7 @@ import { isDate } from 'node:util/types';
 import { NokvError } from '../../../base/errors.js';
 import { isBytes } from '../../../base/realms.js';
 import { isUtf8Text } from '../../../base/text/utf8.js';
-import { boundsIn } from '../../queries/conditions.js';
+import { CONDITION } from '../../queries/conditions.js';
 import type { CollectionLayout } from '../collection-keys.js';
 import { copied } from '../copied-argument.js';
 import { type Bound, type Interval, type Scalar, typeOf } from './values.js';
@@ -72,6 +72,11 @@ export function conditionsOf(collection: Collection, where: unknown): Condition[
     }
   }
   return conditions;
+}
+
+/** Returns the bounds of a range, null for `isNull`, and undefined for any other object. */
+function boundsIn(value: object): Readonly<Record<string, unknown>> | null | undefined {
+  return (value as { readonly [CONDITION]?: Record<string, unknown> | null })[CONDITION];
 }
 
 /**
