@@ -182,8 +182,9 @@ export function testWhereRefusals(test: Test): void {
       { lt: {} },
       { lt: isNull },
     ];
-    for (const bounds of bad)
+    for (const bounds of bad) {
       await expectRefused(bookings, { where: { id: range<number>(bounds as object) } }, REFUSED);
+    }
     await expectRefused(bookings, { where: { id: range({ gt: undefined }), room: range({ gt: '' }) } }, REFUSED);
     expect(await bookings.count({ where: { tenant: 'a', id: range({ gt: undefined }) } })).toBe(6);
     const others = [

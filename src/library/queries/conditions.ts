@@ -50,10 +50,10 @@ function conditionOf(name: string, bounds: object | null): unknown {
  * console.log(await orders.count({ where: { cents: range({ gte: 100 }) } })); // 1
  * ```
  */
-export function range<T extends boolean | number | string | bigint | Date | Uint8Array = never>(
+export function range<T extends boolean | number | string | bigint | Date | Uint8Array | undefined = never>(
   bounds: FieldBounds<T>,
-): FieldRange<T> {
-  return conditionOf('FieldRange', { ...bounds }) as FieldRange<T>;
+): FieldRange<NonNullable<T>> {
+  return conditionOf('FieldRange', { ...bounds }) as FieldRange<NonNullable<T>>;
 }
 
 /** The condition of `where` that a field is null, undefined or missing. */
