@@ -6,6 +6,7 @@
 import type { ReportedStore, StoreState } from '../rpc/messages/pd.js';
 import type { RegionStatus } from '../rpc/messages/status.js';
 import type { KnownStore, Registry, StoreFacts } from './registry.js';
+import { isLedAt } from './routes.js';
 import { type ClusterSnapshot, type RegionInfo, SILENT_MS } from './schedule/snapshot.js';
 
 /** A store with one of these alarms gets no leaders. */
@@ -35,7 +36,9 @@ export function snapshotOf(
     isDrained: drained.has(storeId),
     isUnfit: facts?.alarms?.some(({ kind }) => UNFIT_ALARMS.includes(kind)),
     hasGuessedSizes: facts?.hasGuessedSizes,
-    freeBytes: facts?.freeBytes === 0 ? undefined : facts?.freeBytes,
+    freeBytes: facts?.freeBytes,
+    disk: facts?.disk,
+    isFull: facts?.isFull,
     totals: registry.shares.of(storeId).scheduled,
   }));
   const regions = routes.flatMap((known): RegionInfo[] => {
@@ -96,18 +99,27 @@ function readyOf({ members, progress, committed }: RegionStatus): readonly numbe
   return ready.map(({ storeId }) => storeId);
 }
 
-/** Lists the stores in order of id. Replica counts and sizes come from the reports of region leaders. */
+/**
+ * Lists the stores in order of id. Replica counts and sizes come from the reports of region leaders.
+ *
+ * The schedulers give every store time to report after a start or a pause of PD, and the routes keep their last
+ * leaders. This list counts a store as up, and a region as led, only if a recent report proves it.
+ */
 export function reportStores(
   registry: Registry,
   drained: ReadonlySet<number>,
   deadMs: number,
   nowMs: number,
 ): readonly ReportedStore[] {
-  const stateOf = (id: number, { heardMs }: KnownStore): StoreState => {
-    const silentMs = nowMs - heardMs;
+  const leaders = new Map<number, number>();
+  for (const known of registry.routes) {
+    const { leaderStore } = known.route;
+    if (isLedAt(known, nowMs)) leaders.set(leaderStore, (leaders.get(leaderStore) ?? 0) + 1);
+  }
+  const stateOf = (id: number, { heardMs, reportedMs }: KnownStore): StoreState => {
     if (drained.has(id)) return registry.shares.of(id).replicas === 0 ? 'drained' : 'draining';
-    if (silentMs > deadMs) return 'dead';
-    return silentMs > SILENT_MS ? 'silent' : 'up';
+    if (nowMs - heardMs > deadMs) return 'dead';
+    return reportedMs === undefined || nowMs - reportedMs > SILENT_MS ? 'silent' : 'up';
   };
   return [...registry.known]
     .map(([storeId, known]) => ({
@@ -116,10 +128,11 @@ export function reportStores(
       host: known.facts?.host ?? '',
       state: stateOf(storeId, known),
       replicas: registry.shares.of(storeId).replicas,
-      leaders: registry.shares.of(storeId).leaders,
+      leaders: leaders.get(storeId) ?? 0,
       bytes: registry.shares.of(storeId).bytes,
       freeBytes: known.facts?.freeBytes ?? 0,
-      silentMs: nowMs - known.heardMs,
+      diskBytes: known.facts?.disk?.bytes,
+      silentMs: nowMs - (known.reportedMs ?? known.heardMs),
     }))
     .sort((a, b) => a.storeId - b.storeId);
 }

@@ -15,6 +15,7 @@ import {
   type StoreAddress,
 } from '../rpc/messages/status.js';
 import { regionsNear } from '../rpc/nearby-regions.js';
+import { DiskHistory } from './disk-history.js';
 import {
   deletedRow,
   isRegion,
@@ -29,6 +30,7 @@ import {
 } from './pd-rows.js';
 import { ReportedSnapshots } from './reported-snapshots.js';
 import { type KnownRoute, type Route, Routes } from './routes.js';
+import type { DiskInfo } from './schedule/snapshot.js';
 import type { StoreShares } from './store-shares.js';
 
 /** A store without replicas is removed from the registry after it has been silent for this long. */
@@ -54,8 +56,14 @@ export interface ReportedPeers {
   readonly reportedMs: number;
 }
 
-export interface StoreFacts
-  extends Pick<NodeStatus, 'host' | 'freeBytes' | 'alarms' | 'hasGuessedSizes'>, ReportedPeers {
+export interface StoreFacts extends Pick<NodeStatus, 'host' | 'alarms' | 'hasGuessedSizes'>, ReportedPeers {
+  /** Undefined if it is unknown. */
+  readonly freeBytes: number | undefined;
+  /** True if the store has the alarm `disk-full`. */
+  readonly isFull: boolean;
+  /** Undefined if the report lacks the store's size or its free space. */
+  readonly disk: DiskInfo | undefined;
+  readonly diskHistory: DiskHistory;
   /** The report before this one. */
   readonly previous: ReportedPeers | undefined;
 }
@@ -143,7 +151,7 @@ export class Registry {
     const heardMs = Math.max(reportedMs, known?.heardMs ?? reportedMs);
     const address = stores.find((store) => store.storeId === storeId)?.address ?? '';
     if (isAddress(address) && !isWildcard(address)) {
-      const facts = factsOf(status, peerIds, reportedMs, known?.facts);
+      const facts = factsOf(status, peerIds, this.shares.of(storeId).scheduled.bytes, reportedMs, known?.facts);
       this.#stores.set(storeId, { address, heardMs, reportedMs, facts });
     } else if (known !== undefined) {
       // PD cannot call a store that does not know its own address, but it must not declare that store dead.
@@ -237,15 +245,23 @@ const regionStatusOf = ({ route, status }: KnownRoute): RegionStatus => status ?
 const isLed = ({ role, leaderStore }: RegionStatus, storeId: number): boolean =>
   role === 'leader' && leaderStore === storeId;
 
+/** `weight` is the total weight of the store's replicas. */
 function factsOf(
   status: ReportedStatus,
   ids: readonly number[],
+  weight: number,
   reportedMs: number,
   last: StoreFacts | undefined,
 ): StoreFacts {
-  const { host, freeBytes, alarms, hasGuessedSizes } = status;
+  const { host, alarms, hasGuessedSizes, load } = status;
+  const isFull = alarms?.some(({ kind }) => kind === 'disk-full') === true;
+  // A store reports 0 both for unknown free space and for a disk without any.
+  const freeBytes = status.freeBytes > 0 || isFull ? status.freeBytes : undefined;
+  const diskHistory = last?.diskHistory ?? new DiskHistory();
+  const disk =
+    freeBytes === undefined ? undefined : load && diskHistory.record(load.diskBytes, freeBytes, weight, reportedMs);
   const isSame = last?.peerIds.size === ids.length && ids.every((id) => last.peerIds.has(id));
   const peerIds = isSame ? last.peerIds : new Set(ids);
   const previous = last && { peerIds: last.peerIds, reportedMs: last.reportedMs };
-  return { host, freeBytes, alarms, hasGuessedSizes, reportedMs, peerIds, previous };
+  return { host, freeBytes, isFull, disk, diskHistory, alarms, hasGuessedSizes, reportedMs, peerIds, previous };
 }

@@ -47,7 +47,9 @@ export class StoreCommands {
         hint: 'See nokv stores',
       });
     }
-    if (step === 'remove') mustBeEmpty(store, this.#registry.isComplete);
+    // After a pause of PD, an old last report does not show that the store has stopped.
+    const silentMs = nowMs - (this.#registry.known.get(storeId)?.heardMs ?? nowMs);
+    if (step === 'remove') mustBeEmpty({ ...store, silentMs }, this.#registry.isComplete);
     const isSo = step === 'drain';
     if (isSo !== this.#drained.has(storeId)) await this.#write([drainedRow(storeId, isSo)]);
     if (isSo) this.#drained.add(storeId);

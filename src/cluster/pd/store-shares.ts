@@ -8,9 +8,8 @@ import type { RegionStatus } from '../rpc/messages/status.js';
 import { type StoreTotals, weightOf } from './schedule/snapshot.js';
 
 export interface StoreShare {
-  /** These three numbers count all replicas, including learners and the regions whose leaders have not reported. */
+  /** These two numbers count all replicas, including learners and the regions whose leaders have not reported. */
   replicas: number;
-  leaders: number;
   bytes: number;
   /** The totals for the schedulers, which count only the voters of regions whose leaders have reported. */
   readonly scheduled: StoreTotals;
@@ -29,7 +28,7 @@ export class StoreShares {
     let share = this.#byStore.get(storeId);
     if (share === undefined) {
       const scheduled = { bytes: 0, replicas: 0, leaders: 0, load: 0 };
-      share = { replicas: 0, leaders: 0, bytes: 0, scheduled };
+      share = { replicas: 0, bytes: 0, scheduled };
       this.#byStore.set(storeId, share);
     }
     return share;
@@ -47,9 +46,9 @@ export class StoreShares {
   checkInvariants(routes: readonly CountedRoute[]): void {
     const counted = new StoreShares();
     for (const route of routes) counted.count(route, 1);
-    for (const [storeId, { replicas, leaders }] of this.#byStore) {
+    for (const [storeId, { replicas, scheduled }] of this.#byStore) {
       const share = counted.of(storeId);
-      const isSame = replicas === share.replicas && leaders === share.leaders;
+      const isSame = replicas === share.replicas && scheduled.leaders === share.scheduled.leaders;
       assert(isSame, 'store shares: the totals match the routes');
     }
   }
@@ -59,7 +58,6 @@ export class StoreShares {
     for (const { storeId, role } of route.members) {
       const share = this.of(storeId);
       share.replicas += sign;
-      if (storeId === route.leaderStore) share.leaders += sign;
       if (status === undefined) continue;
       share.bytes += sign * status.bytes;
       if (role !== 'voter') continue;

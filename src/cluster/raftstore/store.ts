@@ -275,6 +275,7 @@ export class Store implements StoreService {
     this.#env.log.write('error', 'store stopped', { message });
     this.#onFailed(reason);
     this.#components.compaction.stop('the store has failed');
+    this.#components.orphanedData.values.stop();
     this.#components.applier.stop();
     for (const peer of this.peers) peer.close();
   }
@@ -297,6 +298,7 @@ export class Store implements StoreService {
     this.#isClosed = true;
     this.syncer.close();
     this.#components.compaction.stop('the store is shutting down');
+    this.#components.orphanedData.values.stop();
     // Offline tools read only the engine, which should have the writes that this store has answered.
     this.#components.applier.flush();
     this.#components.applier.stop();

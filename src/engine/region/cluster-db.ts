@@ -218,7 +218,8 @@ export class ClusterDb {
    */
   get storedBytes(): number {
     const { tree, valueLog } = this.#core;
-    return storedBytes(tree.current.version) + valueLog.openBytes + this.diskUse().unflushedBytes;
+    // Only the manifest's version has the length of a segment that was sealed since the last edit.
+    return storedBytes(tree.manifest.version) + valueLog.openBytes + this.diskUse().unflushedBytes;
   }
 
   /** Cancels the running exports. Call it before closing the database. */

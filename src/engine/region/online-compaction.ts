@@ -99,10 +99,27 @@ export class OnlineCompaction {
       await this.#cleanLastLevel(counted);
       this.#noteSegments();
       this.phase = 'value log';
-      await this.#collectValues();
+      await this.#collectValues(GARBAGE_RATIO);
       await parts.tree.remover.drained();
       if (this.lackingBytes === 0 || this.lackingBytes > lackedBytes / SIZE_MARGIN) return;
     }
+  }
+
+  /** The garbage in the value-log segments of which at least `ratio` is garbage. Unflushed values count as garbage. */
+  valueGarbageBytes(ratio: number): number {
+    const segments = this.#runner.report(ratio).filter(({ garbageRatio }) => garbageRatio >= ratio);
+    return segments.reduce((sum, { garbageBytes }) => sum + garbageBytes, 0);
+  }
+
+  /**
+   * Like `run`, but only collects the value-log segments of which at least `ratio` is garbage.
+   * @throws (rejects) the errors of `Db.compact`
+   */
+  async runOnValues(ratio: number): Promise<void> {
+    this.phase = 'value log';
+    await this.#db.flush();
+    this.#noteSegments();
+    await this.#collectValues(ratio);
   }
 
   #isInRange(table: TableMeta): boolean {
@@ -153,13 +170,13 @@ export class OnlineCompaction {
     }
   }
 
-  async #collectValues(): Promise<void> {
+  async #collectValues(ratio: number): Promise<void> {
     const { quarantined } = this.#runner.claims;
     const candidates = (): SegmentReport[] =>
       this.#runner
-        .report(GARBAGE_RATIO)
+        .report(ratio)
         .filter(({ fileNumber }) => this.#segments.has(fileNumber) && !quarantined.has(fileNumber))
-        .filter(({ garbageRatio }) => garbageRatio >= GARBAGE_RATIO);
+        .filter(({ garbageRatio }) => garbageRatio >= ratio);
     // A flush drops the pointers that it can, so no table may ever have pointed into the active segment.
     const { activeNumber } = this.#db.parts.core.valueLog;
     if (activeNumber !== undefined) this.#segments.add(activeNumber);

@@ -8,7 +8,6 @@ import type { OpenedStore } from '../../cluster/raftstore/open-store.js';
 import { READ_CALLS, WRITE_CALLS } from '../../cluster/rpc/messages/calls.js';
 import type { StoreLoad } from '../../cluster/rpc/messages/status.js';
 import type { RequestTimes } from '../../cluster/rpc/net/request-times.js';
-import { storedBytes } from '../../engine/write/reserve.js';
 
 /** Returns the function that reads the present counters. */
 export function loadReaderOf(
@@ -17,10 +16,9 @@ export function loadReaderOf(
   times: RequestTimes,
 ): () => StoreLoad {
   const startMs = clock.monotonicMs();
-  const { tree, core } = db.db.parts;
   return () => ({
     uptimeMs: Math.floor(clock.monotonicMs() - startMs),
-    diskBytes: storedBytes(tree.manifest.version) + core.valueLog.activeBytes + log.bytes,
+    diskBytes: db.storedBytes + log.bytes,
     reads: times.countsOf(READ_CALLS),
     writes: times.countsOf(WRITE_CALLS),
   });

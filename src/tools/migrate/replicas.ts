@@ -285,7 +285,9 @@ export async function mustAllHaveKeys(pd: ClusterFlags): Promise<void> {
   if (!hasKey()) return;
   const admin = ClusterAdmin.fromFlags(pd);
   for (const { address, state } of (await admin.stores()).stores) {
-    const status = state === 'up' ? await admin.nodeStatus(address).catch(() => undefined) : undefined;
+    // A PD that has just started lists a running store as silent.
+    const status =
+      state === 'up' || state === 'silent' ? await admin.nodeStatus(address).catch(() => undefined) : undefined;
     if (status !== undefined && status.isEncrypted !== true) throw plainStore(status.storeId);
   }
 }

@@ -6,6 +6,7 @@
 import { AssertionError } from '../../base/assert.js';
 import type { Env, LogFields, SharedSecret } from '../../base/env.js';
 import { CorruptionError, NokvError } from '../../base/errors.js';
+import { KIB } from '../../base/limits.js';
 import type { InitialRegion } from '../../cluster/raftstore/region/initial-regions.js';
 import type { Regions } from '../../cluster/raftstore/regions.js';
 import { addressOf } from '../../cluster/rpc/address.js';
@@ -33,8 +34,8 @@ const LOG_MISMATCH = 'raft log does not have the applied entry';
 
 const STORE_PORT = 20_170;
 
-/** The scheduling timeouts of PD are short, because simulated outages last only seconds. */
-const SCHEDULE = { deadMs: 4_000, mergeMs: 6_000, regionsMin: 2 };
+/** The scheduling timeouts of PD are short, because simulated outages last only seconds. The disks are small too. */
+const SCHEDULE = { deadMs: 4_000, mergeMs: 6_000, regionsMin: 2, reserveBytesMin: 512 * KIB };
 
 /** What distinguishes a cluster from the usual one of its plan. */
 export interface ClusterOptions {

@@ -19,7 +19,8 @@ export const FAULT_KINDS = [
   'slow', // Links are slow and lossy, or the syncs and reads of stores and PD are slow.
   'clock', // The wall clock jumps. Clocks have offsets and drift even without this kind.
   'sync', // A sync fails, and the machine reboots.
-  'full', // One or all disks are full for a while, or a store has no file descriptors.
+  // One or all disks are full for a while, or a store has no file descriptors. Where PD balances, disks are unequal.
+  'full',
   'lose', // A disk is lost: one in a run, or one after another if an operator replaces them.
   'members', // An operator transfers leadership, and removes, adds and replaces peers.
   'migrate', // The cluster begins as an embedded database, whose migration is interrupted and sometimes rolled back.

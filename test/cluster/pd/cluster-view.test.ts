@@ -1,5 +1,7 @@
 import { expect, it } from 'vitest';
-import { snapshotOf } from '../../../src/cluster/pd/cluster-view.js';
+import { storeCells } from '../../../src/cli/reports/store-report.js';
+import { reportStores, snapshotOf } from '../../../src/cluster/pd/cluster-view.js';
+import type { PdRow } from '../../../src/cluster/pd/pd-rows.js';
 import { Registry } from '../../../src/cluster/pd/registry.js';
 import type { ClusterSnapshot } from '../../../src/cluster/pd/schedule/snapshot.js';
 import { StoreCommands } from '../../../src/cluster/pd/store-commands.js';
@@ -82,4 +84,44 @@ it('forgets no store while regions that may be on it have not reported', async (
   applyReport(registry, statusOf(1, [regionOf(1, '', 'm'), regionOf(2, 'm', '')]), 21_000);
   await orders.run(removal, 21_000);
   expect([...registry.known.keys()]).toEqual([1]);
+});
+
+it('lists a store as up and as a leader only after a report, also right after a restart of PD', async () => {
+  const before = new Registry([], 0);
+  applyReport(before, statusOf(1, [regionOf(1, '', '')]), 0);
+  const rows: PdRow[] = [];
+  await before.persistNext((written) => Promise.resolve(void rows.push(...written)));
+  const registry = new Registry(rows, 5_000);
+  const listAt = (nowMs: number) => reportStores(registry, new Set(), 60_000, nowMs);
+  expect(listAt(6_000)).toMatchObject([{ state: 'silent', replicas: 1, leaders: 0 }]);
+  applyReport(registry, statusOf(1, [regionOf(1, '', '')]), 7_000);
+  expect(listAt(7_000)).toMatchObject([{ state: 'up', leaders: 1 }]);
+  registry.resetSilence(100_000);
+  expect(listAt(100_000)).toMatchObject([{ state: 'silent', leaders: 0, silentMs: 93_000 }]);
+});
+
+it('removes no store for a silence that a pause of PD explains', async () => {
+  const registry = new Registry([], 0);
+  const orders = new StoreCommands(registry, [], 60_000, () => Promise.resolve());
+  applyReport(registry, statusOf(2, []), 0);
+  applyReport(registry, statusOf(1, [regionOf(1, '', '')]), 20_000);
+  registry.resetSilence(20_000);
+  await expect(orders.run({ kind: 'stores', step: 'remove', storeId: 2 }, 20_000)).rejects.toThrow('its node runs');
+});
+
+it('tells a disk without free space from one whose free space is unknown', () => {
+  const registry = new Registry([], 0);
+  const load = { uptimeMs: 1, diskBytes: 500, reads: [], writes: [] };
+  const alarms = [{ kind: 'disk-full', regionId: 0, detail: '', ageMs: 0 }];
+  applyReport(registry, { ...statusOf(1, []), load, alarms }, 0);
+  applyReport(registry, { ...statusOf(2, []), load }, 0);
+  applyReport(registry, { ...statusOf(3, []), load, freeBytes: 1500 }, 0);
+  applyReport(registry, { ...statusOf(4, []), freeBytes: 1500 }, 0);
+  expect(viewAt(registry, 0).stores.map(({ disk }) => disk?.capacity)).toEqual([500, undefined, 2000, undefined]);
+  expect(reportStores(registry, new Set(), 60_000, 0).map((store) => storeCells(store).slice(-3))).toEqual([
+    ['500 B', '0 B', '100 %'],
+    ['-', '-', '-'],
+    ['500 B', '1.5 KiB', '25 %'],
+    ['-', '1.5 KiB', '-'],
+  ]);
 });

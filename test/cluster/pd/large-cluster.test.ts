@@ -81,7 +81,7 @@ it('keeps the totals of the routing table exact through splits, merges and moves
     completions += Number(isComplete);
     const onTwo = routes.all.filter(({ route }) => route.members[1]?.storeId === 2);
     const bytes = onTwo.reduce((sum, { status }) => sum + (status?.bytes ?? 0), 0);
-    expect(routes.shares.of(2)).toMatchObject({ replicas: onTwo.length, bytes, leaders: 0 });
+    expect(routes.shares.of(2)).toMatchObject({ replicas: onTwo.length, bytes, scheduled: { leaders: 0 } });
     expect(routes.shares.of(1).scheduled.leaders).toBe(routes.all.length);
   }
   expect(completions).toBeGreaterThan(10);

@@ -44,7 +44,7 @@ const dataOf = ({ stdout }: Run): Data => (JSON.parse(stdout) as { data: Data })
 it('lists stores and their operators', async () => {
   const listed = run('stores');
   expect(listed).toMatchObject({ status: 0, stderr: '' });
-  expect(listed.stdout).toMatch(/STORE +ADDRESS +HOST +STATE +REGIONS +LEADERS +SIZE +FREE/);
+  expect(listed.stdout).toMatch(/STORE +ADDRESS +HOST +STATE +REGIONS +LEADERS +SIZE +ON DISK +FREE +USED/);
   // PD learns of the region from the first heartbeat of its leader.
   await expect
     .poll(() => dataOf(run('stores', '--json')).stores[2], { timeout: 30_000 })

@@ -8,11 +8,10 @@ import { NokvError } from '../../../base/errors.js';
 import { describeRange, GapFinder, type UserRange } from '../../../base/key-range.js';
 import { readableKey } from '../../../base/text/escaped-text.js';
 import { alarmTexts } from '../../rpc/messages/alarm-text.js';
-import type { ReportedStore, StoresReport } from '../../rpc/messages/pd.js';
+import type { StoresReport } from '../../rpc/messages/pd.js';
 import { snapshotLine } from '../../rpc/messages/snapshot-text.js';
 import type { Registry } from '../registry.js';
 import { isLedAt, type KnownRoute } from '../routes.js';
-import { SILENT_MS } from '../schedule/snapshot.js';
 import { forEachSlice } from '../slices.js';
 import { beginningOf, type Measure, MEASURES, SPAN_MS, type TrafficHistory } from './traffic-history.js';
 import type { AlarmView, ClusterView, RegionView, TrafficView } from './view-types.js';
@@ -42,26 +41,7 @@ export function clusterView(
   const regions = routes.map((known) => regionView(known, nowMs));
   const alarms = [...registry.known].flatMap(([storeId, { facts }]) => alarmTexts(storeId, facts?.alarms));
   const snapshotLines = (report.snapshots ?? []).slice(0, SNAPSHOTS_LISTED_MAX).map(snapshotLine);
-  const stores = provenStores(registry, report.stores, nowMs);
-  return { clusterId, ...report, stores, regions, alarms, snapshotLines };
-}
-
-/**
- * The schedulers give every store time to report after a start or a pause of PD, and the routes keep their last
- * leaders. The page counts a store as up, and a region as led, only if a recent report proves it.
- */
-function provenStores(registry: Registry, stores: readonly ReportedStore[], nowMs: number): ReportedStore[] {
-  const leaders = new Map<number, number>();
-  for (const known of registry.routes) {
-    const { leaderStore } = known.route;
-    if (isLedAt(known, nowMs)) leaders.set(leaderStore, (leaders.get(leaderStore) ?? 0) + 1);
-  }
-  return stores.map((store) => {
-    const reportedMs = registry.known.get(store.storeId)?.reportedMs;
-    const silentMs = reportedMs === undefined ? store.silentMs : nowMs - reportedMs;
-    const isSilent = store.state === 'up' && (reportedMs === undefined || silentMs > SILENT_MS);
-    return { ...store, state: isSilent ? 'silent' : store.state, silentMs, leaders: leaders.get(store.storeId) ?? 0 };
-  });
+  return { clusterId, ...report, regions, alarms, snapshotLines };
 }
 
 /**

@@ -1,10 +1,16 @@
 /**
- * Balances the data size of the stores. A replica moves from a larger store to a smaller one when they differ by more
- * than 5 % of the average. The source must remain at least as large as the target, so that replicas never move back and
- * forth. If the placement rules keep a store empty, the plan lists a refused move that says why.
+ * Balances the data of the stores in proportion to their capacity. A replica moves from a larger store to a smaller one
+ * when their scaled sizes differ by more than 5 % of the average. If the placement rules keep a store empty, the plan
+ * lists a refused move that says why.
+ *
+ * Three rules keep replicas from moving back and forth. The source must remain at least as large as the target. Sizes
+ * are those of the replicas and not of the files, so a move counts at once, long before it frees any space. And a move
+ * must be right for every capacity that the two stores have had lately, so a disk that other programs fill and free
+ * causes none.
  */
 
-import { hasRoom, keepsFaultTolerance } from './place.js';
+import { hasSpareRoom, sizeAsSource, sizeAsTarget } from './disk-space.js';
+import { keepsFaultTolerance, largestRegion, mayCopy } from './place.js';
 import type { Plan, PlannedRegion, PlannedStore } from './plan.js';
 import { weightOf } from './snapshot.js';
 
@@ -15,17 +21,24 @@ export function balanceSizes(plan: Plan): void {
   while (plan.mayBalance) {
     const open = [...plan.stores.values()].filter((store) => plan.isOpen(store));
     if (open.length < 2) return;
-    open.sort((a, b) => b.bytes - a.bytes || a.storeId - b.storeId);
-    const mean = open.reduce((sum, { bytes }) => sum + bytes, 0) / open.length;
+    open.sort((a, b) => sizeAsSource(b) - sizeAsSource(a) || a.storeId - b.storeId);
+    const mean =
+      open.reduce((sum, { bytes }) => sum + bytes, 0) / open.reduce((sum, { scaleMin }) => sum + scaleMin, 0);
     if (moveOne(plan, open, TOLERANCE * mean, exhausted)) continue;
     for (const store of open) if (store.replicas === 0) explainEmpty(plan, open, store);
     return;
   }
 }
 
+const gapOf = (from: PlannedStore, to: PlannedStore): number => sizeAsSource(from) - sizeAsTarget(to);
+
+/** The weight of the largest replica whose move leaves `from` at least as large as `to`. */
+const weightMaxOf = (from: PlannedStore, to: PlannedStore): number =>
+  gapOf(from, to) / (1 / from.scaleMax + 1 / to.scaleMin);
+
 /** Returns why the placement rules forbid a move, or undefined if they allow it. */
 function obstacleOf(plan: Plan, region: PlannedRegion, from: PlannedStore, to: PlannedStore): string | undefined {
-  if (!hasRoom(to, region)) return 'it has too little free disk space';
+  if (!hasSpareRoom(plan, to, region)) return 'it has too little free disk space';
   if (keepsFaultTolerance(plan, region, from.storeId, to)) return undefined;
   return 'its host already has a replica of each region that could move';
 }
@@ -38,7 +51,7 @@ function explainEmpty(plan: Plan, stores: readonly PlannedStore[], to: PlannedSt
   const obstacles = new Map<PlannedRegion, string>();
   for (const from of stores) {
     for (const region of from.held) {
-      if (weightOf(region) > (from.bytes - to.bytes) / 2) continue;
+      if (weightOf(region) > weightMaxOf(from, to)) continue;
       const obstacle = obstacleOf(plan, region, from, to);
       if (obstacle === undefined) return;
       obstacles.set(region, obstacle);
@@ -61,16 +74,20 @@ function moveOne(
   exhausted: Set<PlannedStore>,
 ): boolean {
   const targets = stores.filter((store) => plan.takesSnapshot(store)).reverse();
+  targets.sort((a, b) => sizeAsTarget(a) - sizeAsTarget(b));
   for (const from of stores) {
     if (exhausted.has(from)) continue;
     let movable: readonly PlannedRegion[] | undefined;
     for (const to of targets) {
-      const gap = from.bytes - to.bytes;
-      if (gap <= tolerance) break;
+      if (gapOf(from, to) <= tolerance) break;
       movable ??= from.held.filter((region) => isMovable(plan, region));
-      const region = bestRegion(plan, movable, from, to, gap / 2);
+      const weightMax = weightMaxOf(from, to);
+      const fits = (one: PlannedRegion): boolean =>
+        weightOf(one) <= weightMax && !one.voters.includes(to.storeId) && obstacleOf(plan, one, from, to) === undefined;
+      const region = largestRegion(movable, from, fits);
       if (region === undefined) continue;
-      const reason = `store ${from.storeId} has ${percent(from, to)} more than store ${to.storeId}`;
+      const scaled = from.scaleMax === to.scaleMin ? '' : ', relative to their capacities';
+      const reason = `store ${from.storeId} has ${percent(from, to)} more than store ${to.storeId}${scaled}`;
       if (plan.propose(region, { kind: 'move', from: from.storeId, to: to.storeId, reason })) {
         return true;
       }
@@ -81,37 +98,11 @@ function moveOne(
 }
 
 function percent(from: PlannedStore, to: PlannedStore): string {
-  const more = (100 * (from.bytes - to.bytes)) / Math.max(to.bytes, 1);
+  const more = (100 * gapOf(from, to)) / Math.max(sizeAsTarget(to), 1);
   return more > 1000 ? 'many times' : `${Math.round(more)} %`;
 }
 
 function isMovable(plan: Plan, region: PlannedRegion): boolean {
-  const leader = plan.stores.get(region.leader);
   // An under-replicated region is repaired first.
-  if (region.voters.length < plan.options.replicas || !plan.isSteady(region)) return false;
-  return leader === undefined || plan.takesSnapshot(leader);
-}
-
-/**
- * Picks the largest region that fits. A region that `from` leads counts half, because moving a follower does not
- * disturb clients.
- */
-function bestRegion(
-  plan: Plan,
-  movable: readonly PlannedRegion[],
-  from: PlannedStore,
-  to: PlannedStore,
-  weightMax: number,
-): PlannedRegion | undefined {
-  let best: PlannedRegion | undefined;
-  let bestValue = 0;
-  for (const region of movable) {
-    const weight = weightOf(region);
-    const value = region.leader === from.storeId ? weight / 2 : weight;
-    if (weight > weightMax || value <= bestValue) continue;
-    if (region.voters.includes(to.storeId)) continue;
-    if (obstacleOf(plan, region, from, to) !== undefined) continue;
-    [best, bestValue] = [region, value];
-  }
-  return best;
+  return region.voters.length >= plan.options.replicas && plan.isSteady(region) && mayCopy(plan, region);
 }

@@ -1,14 +1,11 @@
 /**
- * Chooses the store for a new replica. It prefers a host that has no replica of the region yet, and then the store with
- * the least data.
+ * Chooses the store for a new replica. It prefers a host that has no replica of the region yet, then a store that is
+ * not running out of space, and then the store with the least data for its capacity.
  */
 
-import { MIB } from '../../../base/limits.js';
+import { fillWith, hasRoom, HIGH_FILL } from './disk-space.js';
 import type { PlannedRegion, PlannedStore, Plan } from './plan.js';
-import type { StoreInfo } from './snapshot.js';
-
-/** A target store must have this much free disk space, plus twice the size of the region. */
-const RESERVE_BYTES = 256 * MIB;
+import { type StoreInfo, weightOf } from './snapshot.js';
 
 export const hostOf = ({ host, storeId }: StoreInfo): string => host || `store ${storeId}`;
 
@@ -22,27 +19,49 @@ export function hostsOf(plan: Plan, { voters }: PlannedRegion, without = 0): Rea
   return hosts;
 }
 
-export function hasRoom({ freeBytes }: StoreInfo, { bytes }: PlannedRegion): boolean {
-  return freeBytes === undefined || freeBytes >= RESERVE_BYTES + 2 * bytes;
-}
-
 /**
  * Returns the best store for a new replica, or undefined if none can take it. `leaving` is the store whose replica is
  * replaced, or 0.
  */
 export function placeFor(plan: Plan, region: PlannedRegion, leaving: number): PlannedStore | undefined {
   const taken = hostsOf(plan, region, leaving);
+  const sizeWith = ({ bytes, scaleMin }: PlannedStore): number => (bytes + weightOf(region)) / scaleMin;
   let best: PlannedStore | undefined;
   let bestRank = 0;
   for (const store of plan.stores.values()) {
     if (!plan.isOpen(store) || region.voters.includes(store.storeId)) continue;
-    if (!hasRoom(store, region)) continue;
+    if (!hasRoom(plan, store, region)) continue;
+    const isLow = fillWith(plan, store, region) > HIGH_FILL;
     // A store at its snapshot limit ranks lower, so that the region does not wait while another store is free.
-    const rank = 2 * Number(taken.has(hostOf(store))) + Number(!plan.takesSnapshot(store));
-    const order = best && (rank - bestRank || store.bytes - best.bytes || store.storeId - best.storeId);
+    const rank = 4 * Number(taken.has(hostOf(store))) + 2 * Number(isLow) + Number(!plan.takesSnapshot(store));
+    const order = best && (rank - bestRank || sizeWith(store) - sizeWith(best) || store.storeId - best.storeId);
     if (order !== undefined && order >= 0) continue;
     best = store;
     bestRank = rank;
+  }
+  return best;
+}
+
+/** True if the leader of the region may send another snapshot. */
+export function mayCopy(plan: Plan, { leader }: PlannedRegion): boolean {
+  const store = plan.stores.get(leader);
+  return store === undefined || plan.takesSnapshot(store);
+}
+
+/**
+ * Picks the largest allowed region to move off a store. A region that the store leads counts half, because moving a
+ * follower does not disturb clients.
+ */
+export function largestRegion(
+  regions: readonly PlannedRegion[],
+  from: PlannedStore,
+  isAllowed: (region: PlannedRegion) => boolean,
+): PlannedRegion | undefined {
+  let best: PlannedRegion | undefined;
+  let bestValue = 0;
+  for (const region of regions) {
+    const value = weightOf(region) / (region.leader === from.storeId ? 2 : 1);
+    if (value > bestValue && isAllowed(region)) [best, bestValue] = [region, value];
   }
   return best;
 }

@@ -37,6 +37,11 @@ export interface PlannedStore extends StoreInfo, StoreTotals {
   snapshots: number;
   snapshotBytes: number;
   transfers: number;
+  /** The size of the snapshots that the store receives. */
+  incomingBytes: number;
+  /** How much the store should hold, compared with a store of median capacity, by its lowest and highest capacity. */
+  scaleMin: number;
+  scaleMax: number;
   /** The regions of the snapshot that had a voter on this store, or their leader, before any operator of the plan. */
   readonly held: PlannedRegion[];
   readonly led: PlannedRegion[];
@@ -67,6 +72,9 @@ function plannedStore(store: StoreInfo): PlannedStore {
     snapshots: 0,
     snapshotBytes: 0,
     transfers: 0,
+    incomingBytes: 0,
+    scaleMin: 1,
+    scaleMax: 1,
     held: [],
     led: [],
     ...store,
@@ -162,11 +170,11 @@ export class Plan {
 
   /**
    * True if the region may be moved or merged without need: all its replicas are healthy, and their stores report where
-   * they are.
+   * they are. The replica on the store `leaving` is exempt.
    */
-  isSteady(region: PlannedRegion): boolean {
+  isSteady(region: PlannedRegion, leaving = 0): boolean {
     const isSound = (id: number): boolean => this.isHealthy(region, id) && this.stores.get(id)?.isReporting === true;
-    return this.isFree(region) && region.voters.every(isSound);
+    return this.isFree(region) && region.voters.every((id) => id === leaving || isSound(id));
   }
 
   /** True if the store may receive replicas. */
@@ -233,6 +241,7 @@ export class Plan {
       if (needsSnapshot(operator)) {
         store.snapshots++;
         store.snapshotBytes += region.bytes;
+        if (id === to) store.incomingBytes += region.bytes;
       } else {
         store.transfers++;
       }

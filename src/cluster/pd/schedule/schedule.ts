@@ -6,10 +6,12 @@
 import { balanceLeaders } from './balance-leaders.js';
 import { balanceSizes } from './balance-sizes.js';
 import { balanceTraffic } from './balance-traffic.js';
+import { scaleStores } from './disk-space.js';
 import { drainStores } from './drained-stores.js';
 import { repairRegions } from './lost-replicas.js';
 import type { Operator } from './operator.js';
 import { Plan } from './plan.js';
+import { relieveDisks } from './relieve-disks.js';
 import { separateHosts } from './separate-hosts.js';
 import { mergeSmallRegions } from './small-neighbours.js';
 import type { ClusterSnapshot, ScheduleOptions } from './snapshot.js';
@@ -25,11 +27,13 @@ export function schedule(
   coolingDown: ReadonlySet<number> = new Set(),
 ): Plan {
   const plan = new Plan(snapshot, options, running, coolingDown);
+  scaleStores(plan);
   repairRegions(plan);
   drainStores(plan);
   separateHosts(plan);
   if (options.isBalancing) {
     plan.reserveForRepairs();
+    relieveDisks(plan);
     mergeSmallRegions(plan);
     balanceSizes(plan);
     balanceLeaders(plan);

@@ -5,7 +5,8 @@
  */
 
 import { WHOLE_REGION } from '../../../base/cluster-ids.js';
-import { hasRoom, hostsOf, keepsHosts } from './place.js';
+import { hasSpareRoom } from './disk-space.js';
+import { hostsOf, keepsHosts } from './place.js';
 import type { Plan, PlannedRegion } from './plan.js';
 
 const QUIET_ROWS = 100;
@@ -47,7 +48,7 @@ function join(plan: Plan, region: PlannedRegion, into: PlannedRegion): void {
   if (hostsOf(plan, into).size < hostsOf(plan, region).size) return;
   for (const to of targets) {
     const store = plan.stores.get(to);
-    if (!plan.isOpen(store) || !hasRoom(store, region)) return;
+    if (!plan.isOpen(store) || !hasSpareRoom(plan, store, region)) return;
     const from = sources.find((id) => keepsHosts(plan, region, id, store));
     if (from === undefined) continue;
     if (plan.propose(region, { kind: 'move', from, to, reason })) into.isBusy = true;

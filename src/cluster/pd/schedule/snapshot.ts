@@ -16,6 +16,19 @@ export interface StoreTotals {
   load: number;
 }
 
+/** The disk of a store, from its recent reports (disk-history.ts). */
+export interface DiskInfo {
+  /** The size of the store's files. */
+  readonly bytes: number;
+  /** That size plus the free space. */
+  readonly capacity: number;
+  /** The lowest and the highest capacity of the last minutes. */
+  readonly capacityMin: number;
+  readonly capacityMax: number;
+  /** The bytes on disk for each byte of replica weight, without the bytes of replicas that have just left. */
+  readonly amplification: number;
+}
+
 export interface StoreInfo {
   readonly storeId: number;
   /** The name of the machine. A store with an empty name counts as the only store on its host. */
@@ -38,6 +51,10 @@ export interface StoreInfo {
   readonly hasGuessedSizes?: boolean | undefined;
   /** The free disk space, or undefined if it is unknown. */
   readonly freeBytes: number | undefined;
+  /** Undefined if the store does not report both its size and its free space. */
+  readonly disk?: DiskInfo | undefined;
+  /** True if the store has the alarm `disk-full`. A quota can cause that on a disk with free space. */
+  readonly isFull?: boolean | undefined;
   /** The totals over all regions of the cluster. If absent, the snapshot has all regions, and the plan counts them. */
   readonly totals?: Readonly<StoreTotals>;
 }
@@ -97,6 +114,8 @@ export interface ScheduleOptions {
    * them.
    */
   readonly snapshotsMax: number;
+  /** The free space that a store keeps even on the smallest disk. Only simulated stores keep less than the default. */
+  readonly reserveBytesMin: number;
 }
 
 export const DEFAULT_SCHEDULE: ScheduleOptions = {
@@ -107,6 +126,7 @@ export const DEFAULT_SCHEDULE: ScheduleOptions = {
   mergeBytes: 16 * MIB,
   regionsMin: 100,
   snapshotsMax: 32,
+  reserveBytesMin: 8 * MIB,
 };
 
 /**

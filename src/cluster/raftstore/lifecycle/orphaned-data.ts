@@ -13,6 +13,7 @@ import { gapsBetween, isSameRange, overlaps, type UserRange } from '../../../bas
 import type { ClusterDb } from '../../../engine/region/cluster-db.js';
 import { WAITS_TO_BE_ADDED } from '../region/bootstrap-agreement.js';
 import type { Regions } from '../regions.js';
+import { OrphanedValueCollector } from './orphaned-values.js';
 
 export interface OrphanedDataHost {
   readonly db: ClusterDb;
@@ -29,6 +30,7 @@ const RESCAN_TICKS = 3_000;
 
 export class OrphanedDataCleaner {
   readonly #host: OrphanedDataHost;
+  readonly values: OrphanedValueCollector;
   /** Ticks until the next scan. */
   #ticksLeft: number;
   /**
@@ -39,6 +41,7 @@ export class OrphanedDataCleaner {
 
   constructor(host: OrphanedDataHost) {
     this.#host = host;
+    this.values = new OrphanedValueCollector(host.db, host.log);
     // An earlier process may have left orphaned data behind.
     this.#ticksLeft = DELAY_TICKS;
   }
@@ -50,7 +53,8 @@ export class OrphanedDataCleaner {
   /** Schedules a scan, because a replica has been destroyed. */
   scheduleScan(): void {
     this.#cleared = [];
-    this.#ticksLeft = DELAY_TICKS;
+    // A store that loses one replica after another must not put the scan off for ever.
+    this.#ticksLeft = Math.min(this.#ticksLeft, DELAY_TICKS);
   }
 
   /** True if data in this range is being deleted. */
@@ -59,6 +63,7 @@ export class OrphanedDataCleaner {
   }
 
   tick(): void {
+    this.values.tick();
     if (this.isClearing || --this.#ticksLeft > 0) return;
     this.#ticksLeft = RESCAN_TICKS;
     const { regions, isInstalling } = this.#host;
@@ -89,6 +94,7 @@ export class OrphanedDataCleaner {
     try {
       await db.installRows(range.start, range.end, [], []);
       log.write('info', 'orphaned data deleted');
+      this.values.onDataDeleted();
       this.#cleared = [...this.#cleared, range];
       // Look for another gap at the next tick.
       this.#ticksLeft = 1;

@@ -1,6 +1,6 @@
 /**
- * Caches the approximate sizes of a store's regions and the free space of its disk. A call refreshes values older than
- * a few seconds.
+ * Measures the approximate sizes of a store's regions, which it caches for a few seconds, and the free space of its
+ * disk.
  */
 
 import type { Env } from '../../../base/env.js';
@@ -27,7 +27,6 @@ export class StoreSizes {
    * True if the cached sizes may be guesses. Other callers refresh `#sizes` too, so `#sizes.isGuessing` may be newer.
    */
   #isGuessing = false;
-  #freeBytes = 0;
   #refreshedMs: number = Number.NEGATIVE_INFINITY;
 
   constructor(env: Env, db: ClusterDb) {
@@ -35,10 +34,10 @@ export class StoreSizes {
     this.#db = db;
   }
 
-  /** The free space of the disk, or 0 if it is unknown. */
+  /** The free space of the disk, or 0 if it is unknown. It is not cached, because PD adds it to the store's size. */
   get freeBytes(): number {
-    this.#refresh();
-    return this.#freeBytes;
+    const free = freeBytes(this.#env, this.#db.db.workdir);
+    return Number.isFinite(free) ? free : 0;
   }
 
   /** @see RangeSizes.isGuessing */
@@ -72,7 +71,5 @@ export class StoreSizes {
       // Keep the previous estimates.
       if (!(error instanceof ClosedError)) throw error;
     }
-    const free = freeBytes(this.#env, this.#db.db.workdir);
-    this.#freeBytes = Number.isFinite(free) ? free : 0;
   }
 }

@@ -35,7 +35,7 @@ export const TIMESTAMP_TRAILER = new Trailer<Pick<TimestampCall, 'witness'>>({ w
 
 const ROUNDED: Codec<number> = { ...int, write: (writer, ms) => writer.varint(Math.round(ms)) };
 
-const STORE = struct<ReportedStore>({
+const STORE = struct<Omit<ReportedStore, 'diskBytes'>>({
   storeId: int,
   address: text,
   host: text,

@@ -116,7 +116,7 @@ export interface StoresReport {
  * The state of a store according to PD.
  *
  *   up         it reports regularly
- *   silent     it has not reported for several seconds
+ *   silent     it has not reported for several seconds, or not yet to this leader of PD
  *   dead       it has been silent for so long that its replicas are rebuilt elsewhere
  *   draining   its replicas are being moved away
  *   drained    it is drained and has no replicas left
@@ -132,8 +132,10 @@ export interface ReportedStore {
   readonly leaders: number;
   /** The total size of its replicas. */
   readonly bytes: number;
-  /** The free disk space, or 0 if it is unknown. */
+  /** The free disk space. Without `diskBytes`, 0 means that it is unknown. */
   readonly freeBytes: number;
+  /** The size of its files. Absent if the store has not reported it together with its free space. */
+  readonly diskBytes?: number | undefined;
   /** The time since its last report. */
   readonly silentMs: number;
 }

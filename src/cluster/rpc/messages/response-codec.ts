@@ -21,6 +21,7 @@ import { readKvResult, writeKvResult } from './kv-codec.js';
 import type { KvResult } from './kv.js';
 import { PD_RESULTS } from './pd-codec.js';
 import { STATUS_TRAILER, STORES_TRAILER } from './status-codec.js';
+import { withDiskList, withoutDiskList } from './store-disks.js';
 import { RESULT_EXECUTE, RESULT_FAILURE } from './tags.js';
 import { readTxnResult, writeTxnResult } from './txn-codec.js';
 import type { TxnResult } from './txn.js';
@@ -94,7 +95,7 @@ function writeResult(writer: FrameWriter, result: Result, protocol: number): voi
       return;
     case 'stores':
       RESULTS.write(writer, result);
-      STORES_TRAILER.write(writer, result, protocol);
+      STORES_TRAILER.write(writer, withDiskList(result), protocol);
       return;
     case 'record':
       RESULTS.write(writer, result);
@@ -152,7 +153,7 @@ function readResult(reader: FieldReader, tag: number): Result {
   const result = readKvResult(reader, tag) ?? readTxnResult(reader, tag) ?? RESULTS.readBody(reader, tag);
   if (result === undefined) reader.ok = false;
   else if (result.kind === 'status') return { ...result, status: STATUS_TRAILER.read(reader, result.status) };
-  else if (result.kind === 'stores') return STORES_TRAILER.read(reader, result);
+  else if (result.kind === 'stores') return withoutDiskList(STORES_TRAILER.read(reader, result));
   else if (result.kind === 'record') return { ...result, record: withRecordTrailer(result.record, reader) };
   return result ?? { kind: 'write', unmet: -1 };
 }

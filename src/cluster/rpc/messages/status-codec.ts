@@ -22,6 +22,7 @@ import type {
   StoreLoad,
   Traffic,
 } from './status.js';
+import { STORE_DISKS, type StoreDisks } from './store-disks.js';
 import { positionalField, Trailer } from './trailer.js';
 
 /** In these lists, the index is the value on the wire. */
@@ -95,9 +96,9 @@ export const STATUS_TRAILER = new Trailer<TrailerFields>(
 );
 
 /** Ends PD's list of the stores. */
-export const STORES_TRAILER = new Trailer<Pick<StoresReport, 'snapshots'>>(
-  { snapshots: [1, SNAPSHOTS] },
-  positionalField('snapshots', SNAPSHOTS),
+export const STORES_TRAILER = new Trailer<Pick<StoresReport, 'snapshots'> & StoreDisks>(
+  { snapshots: [1, SNAPSHOTS], disks: [12, STORE_DISKS] },
+  positionalField<Pick<StoresReport, 'snapshots'>>('snapshots', SNAPSHOTS),
 );
 
 export const STATUS_RESULT: Codec<Omit<StatusResult, 'kind'>> = {

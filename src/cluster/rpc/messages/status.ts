@@ -165,7 +165,7 @@ export interface SnapshotStatus {
 export interface StoreLoad {
   /** The time that the counters cover, by the store's monotonic clock. */
   readonly uptimeMs: number;
-  /** The size of the store's tables, value log and Raft log. */
+  /** The size of the store's tables, value log, WAL and Raft log. */
   readonly diskBytes: number;
   /**
    * The number of requests in each bucket of a latency histogram (base/time/duration-histogram.ts), without the

@@ -19,6 +19,7 @@ import { maybeRunLastingFault } from '../faults/lasting-faults.js';
 import { runMembershipDrill } from '../faults/membership-drills.js';
 import { maybeRunOutageDrills } from '../faults/outage-drills.js';
 import { Storm } from '../faults/storm.js';
+import { startUnequalDisks } from '../faults/unequal-disks.js';
 import { findCorruption } from '../nodes/workdir.js';
 import { drawPlan, replicasOf, USUAL_TIMEOUT_MS } from '../plan.js';
 import type { AdminWork, Scenario, SimRun, Task } from '../run.js';
@@ -96,6 +97,7 @@ async function runStorm(run: SimRun, users: Users): Promise<ApiRun | undefined> 
   const reshaping = startReshaping(run, isOver, '', ['10.0.2.3', '10.0.2.4']);
   const diskStorm = startDiskStorm(run, isOver);
   const compactions = startCompactions(run, isOver);
+  startUnequalDisks(run, isOver);
   if (plan.hasCorruption) startCorruption(run, isOver);
   await run.pass(plan.stormMs);
   hasEnded = true;

@@ -17,6 +17,7 @@ describe('schedule', () => {
   it('plans the operators that each described cluster needs, and says why', () => {
     runDataDriven(new URL('testdata/schedule', import.meta.url), ({ args, input }) => {
       const options = {
+        ...DEFAULT_SCHEDULE,
         replicas: Number(args.get('replicas') ?? 3),
         deadMs: readMs(args.get('dead') ?? '30m'),
         isBalancing: !args.has('still'),
