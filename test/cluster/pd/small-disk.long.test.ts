@@ -11,8 +11,8 @@ const SMALL = 3;
 const VALUE_BYTES = 32 * KIB;
 const CUTS = Array.from({ length: 23 }, (_, i) => String.fromCharCode(98 + i));
 
-/** Three stores hold all regions at first. The stores keep 512 KiB free, and their value-log segments are small. */
-async function start(capacityOf: (storeId: number) => number): Promise<SpreadingWorld> {
+/** Three stores hold all regions at first. The stores keep 512 KiB free. */
+async function start(capacityOf: (storeId: number) => number, valueLogFileBytes: number): Promise<SpreadingWorld> {
   const world = new SpreadingWorld(
     {
       stores: STORES,
@@ -20,7 +20,7 @@ async function start(capacityOf: (storeId: number) => number): Promise<Spreading
       cuts: CUTS,
       raftLog: { segmentBytes: 32 * KIB, cacheBytes: MIB },
       limits: { keptBytes: 32 * KIB, keptBytesMax: 128 * KIB },
-      engine: { ...ENGINE, valueLogFileBytes: 256 * KIB },
+      engine: { ...ENGINE, valueLogFileBytes },
       regionBytes: 512 * KIB,
     },
     { reserveBytesMin: 512 * KIB },
@@ -47,7 +47,7 @@ const replicasOn = (world: SpreadingWorld, storeId: number): number =>
 
 it('takes three times the size of one small disk among four, which never gets full', async () => {
   const capacity = 4 * MIB;
-  const world = await start((id) => (id === SMALL ? capacity : 32 * MIB));
+  const world = await start((id) => (id === SMALL ? capacity : 32 * MIB), 256 * MIB);
   await write(world, 3 * capacity, 120, () => expect(world.nodes.get(SMALL)?.regions.space.isFull).toBe(false));
   await world.pass(15_000);
   expect([...world.voters().values()].map(({ length }) => length)).toEqual(Array(world.regions()).fill(3));
@@ -59,7 +59,8 @@ it('takes three times the size of one small disk among four, which never gets fu
 });
 
 it('moves some replicas off a store whose disk another program has filled, and the store frees their space', async () => {
-  const world = await start(() => 32 * MIB);
+  // The store can only collect segments whose live values fit into the space that it has left.
+  const world = await start(() => 32 * MIB, 256 * KIB);
   await write(world, 6 * MIB, 20);
   await world.pass(15_000);
   const { disk } = world.machine(SMALL);
