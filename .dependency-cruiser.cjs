@@ -144,7 +144,7 @@ const ENGINE_EXPORTS = {
   'store-rows': 'transaction-rows',
   txn: 'transaction',
   watch: 'hub log-reader',
-  write: 'disk-room',
+  write: 'disk-room reserve',
 };
 
 /** Further files of the engine, each for only the folders that its key matches. */
@@ -197,7 +197,7 @@ const ENGINE_EXPORTS_FOR = {
     iterators: 'value-memory',
     sst: 'size-samples',
     'store-rows': 'lost-ranges-row stored-locks',
-    write: 'own-versions reserve',
+    write: 'own-versions',
   },
 };
 

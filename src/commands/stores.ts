@@ -7,7 +7,8 @@ export default class Stores extends InspectingCommand<typeof Stores> {
   static override description =
     'The states are those that PD reports: up, silent (no report for some seconds), dead (its replicas are being replaced), ' +
     'draining or drained. SIZE is the estimated size of the replicas before compression, ON DISK that of the files, and ' +
-    'USED is ON DISK as a share of ON DISK plus FREE. --cluster takes the address of any store or PD member. See docs/operations/balancing.md.';
+    'USED is ON DISK as a share of ON DISK plus FREE. --cluster takes the address of any store or PD member. ' +
+    'See docs/operations/balancing.md.';
   static override examples = ['<%= config.bin %> stores --cluster 127.0.0.1:20170', '<%= config.bin %> stores --json'];
   static override flags = clusterFlags;
 

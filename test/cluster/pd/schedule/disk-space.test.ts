@@ -215,7 +215,7 @@ describe('balancing by space', () => {
         const wanted = Math.floor(model.nowMs / periodMs) % 2 === 0 ? foreignBytes : 0;
         fs.foreignBytes = Math.min(wanted, fs.foreignBytes + model.freeBytes(fs));
       };
-      // The capacity of a store on a shared file system changes with the moves of the others, so it takes several steps.
+      // On a shared file system, each move changes the capacity of the other stores, so balancing takes several steps.
       const moves: Operator[] = [];
       for (let steps = 0, before = -1; moves.length > before; steps++) {
         expect(steps).toBeLessThan(6);
