@@ -22,6 +22,7 @@ import { readKvResult, writeKvResult } from './kv-codec.js';
 import type { KvResult } from './kv.js';
 import { PD_RESULTS } from './pd-codec.js';
 import { STATUS_TRAILER, STORES_TRAILER } from './status-codec.js';
+import { withDiskList, withoutDiskList } from './store-disks.js';
 import { RESULT_EXECUTE, RESULT_FAILURE } from './tags.js';
 import { readTxnResult, writeTxnResult } from './txn-codec.js';
 import type { TxnResult } from './txn.js';
@@ -96,7 +97,7 @@ function writeResult(writer: FrameWriter, result: Result, protocol: number): voi
       return;
     case 'stores':
       RESULTS.write(writer, result);
-      STORES_TRAILER.write(writer, result, protocol);
+      STORES_TRAILER.write(writer, withDiskList(result), protocol);
       return;
     case 'compact':
       RESULTS.write(writer, result);
@@ -158,8 +159,8 @@ function readResult(reader: FieldReader, tag: number): Result {
   const result = readKvResult(reader, tag) ?? readTxnResult(reader, tag) ?? RESULTS.readBody(reader, tag);
   if (result === undefined) reader.ok = false;
   else if (result.kind === 'status') return { ...result, status: STATUS_TRAILER.read(reader, result.status) };
-  else if (result.kind === 'stores') return STORES_TRAILER.read(reader, result);
   else if (result.kind === 'compact') return COMPACT_TRAILER.read(reader, result);
+  else if (result.kind === 'stores') return withoutDiskList(STORES_TRAILER.read(reader, result));
   else if (result.kind === 'record') return { ...result, record: withRecordTrailer(result.record, reader) };
   return result ?? { kind: 'write', unmet: -1 };
 }

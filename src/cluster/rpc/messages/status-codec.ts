@@ -23,6 +23,7 @@ import type {
   Traffic,
 } from './status.js';
 import { ACTIVE_STEERING } from './steering.js';
+import { STORE_DISKS, type StoreDisks } from './store-disks.js';
 import { positionalField, Trailer } from './trailer.js';
 
 /** In these lists, the index is the value on the wire. */
@@ -96,8 +97,8 @@ export const STATUS_TRAILER = new Trailer<TrailerFields>(
 );
 
 /** Ends PD's list of the stores. */
-export const STORES_TRAILER = new Trailer<Pick<StoresReport, 'snapshots' | 'steering'>>(
-  { snapshots: [1, SNAPSHOTS], steering: [8, ACTIVE_STEERING] },
+export const STORES_TRAILER = new Trailer<Pick<StoresReport, 'snapshots' | 'steering'> & StoreDisks>(
+  { snapshots: [1, SNAPSHOTS], steering: [8, ACTIVE_STEERING], disks: [12, STORE_DISKS] },
   positionalField('snapshots', SNAPSHOTS),
 );
 

@@ -20,6 +20,7 @@ import { runMembershipDrill } from '../faults/membership-drills.js';
 import { maybeRunOutageDrills } from '../faults/outage-drills.js';
 import { maybeRunSteeringDrill, startSteering } from '../faults/steering.js';
 import { Storm } from '../faults/storm.js';
+import { startUnequalDisks } from '../faults/unequal-disks.js';
 import { findCorruption } from '../nodes/workdir.js';
 import { drawPlan, type FaultKind, replicasOf, USUAL_TIMEOUT_MS } from '../plan.js';
 import type { AdminWork, Scenario, SimRun, Task } from '../run.js';
@@ -99,6 +100,7 @@ async function runStorm(run: SimRun, users: Users, faults: readonly FaultKind[])
   const diskStorm = startDiskStorm(run, isOver);
   const compactions = startCompactions(run, isOver);
   const steering = startSteering(run, faults, isOver);
+  startUnequalDisks(run, isOver);
   if (plan.hasCorruption) startCorruption(run, isOver);
   await run.pass(plan.stormMs);
   hasEnded = true;
