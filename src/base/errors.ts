@@ -589,7 +589,7 @@ export class SchemaError extends NokvError {
   declare readonly details: Details & {
     /** The name of the collection. */
     readonly collection: string;
-    /** The key of the row, as in a `DuplicateError`. */
+    /** The key of the row, as in a `DuplicateError`. It is empty if the schema has refused an `insert`. */
     readonly key: string | number;
     /** The path of the first issue. */
     readonly field: string;
@@ -617,18 +617,7 @@ matchAcrossCopies({
   ChangedError,
 });
 
-/**
- * Returns true if the error or one of its causes has this code. The error may come from any copy or version of the
- * library.
- * @example
- * ```ts
- * import { hasCode } from 'nokv';
- *
- * await db.put('name', 'Ada');
- * const error = await db.add('name', 1).catch((failure) => failure);
- * console.log(hasCode(error, 'NOKV_ENCODING')); // true
- * ```
- */
+/** Returns true if the error or one of its causes has this code. The error may come from any copy of the library. */
 export function hasCode(error: unknown, code: NokvErrorCode | 'NOKV_DUPLICATE'): boolean {
   let current: unknown = error;
   for (let depth = 0; depth < 8 && isError(current); depth++) {

@@ -67,7 +67,8 @@ export default class Import extends BaseCommand<typeof Import> {
     'Each line is a row: {"key":"...","value":"..."}, with key_base64 or value_base64 for bytes that are not UTF-8, and optionally ' +
     'expires_at in milliseconds since 1970. A value may also be a JSON object or array. Expired rows are skipped and counted. A ' +
     'missing database is created.\n\n' +
-    'In CSV or in lines of other JSON objects, --key-column names the key, and the value is an object of all columns. Cells stay ' +
+    'In CSV or in lines of other JSON objects, --key-column names the key, unless the collection is defined with one. ' +
+    'The value is an object of all columns. Cells stay ' +
     'text unless --column-type or the stored rows say otherwise. The delimiter is detected. A file that is not UTF-8 needs a byte ' +
     'order mark or --charset. See docs/guides/import-export.md.\n\n' +
     'Before it writes, the command checks every line. It refuses ' +

@@ -15,6 +15,8 @@ interface CheckedCollection {
   consistent: boolean;
   rows: number;
   stray_rows: number;
+  /** Only a collection with a key from fields has this property. */
+  misplaced_rows?: number;
   indexes: readonly IndexCheck[];
 }
 
@@ -24,7 +26,7 @@ export default class IndexCheckCommand extends InspectingCommand<typeof IndexChe
   static override summary = 'Compare the indexes of defined collections with their rows.';
   static override description =
     'The command reads one snapshot of each collection, and writes nothing. It counts the rows that lack their entry, and the entries ' +
-    'that match no row. It exits with status 4 if it finds any, if an index is stale, or if a plain collection with the same name has ' +
+    'that match no row. It exits with status 4 if it finds any, if an index is stale, if a row contradicts its key, or if a plain collection with the same name has ' +
     'rows. An index with an unfinished backfill shows counts only if it serves reads and differs from its rows. ' +
     'A workdir is opened read-only, so it may be in use.';
   static override examples = [
@@ -47,7 +49,10 @@ export default class IndexCheckCommand extends InspectingCommand<typeof IndexChe
     if (rows.length === 0) await this.text('There are no defined collections.');
     else await this.table(COLUMNS, rows);
     await this.output.flush();
-    for (const { collection, stray_rows: strays } of collections) {
+    for (const { collection, stray_rows: strays, misplaced_rows: misplaced = 0 } of collections) {
+      if (misplaced > 0) {
+        this.caution(`${formatPath(collection)} has ${formatCountOf(misplaced, 'row')} whose fields contradict the key`);
+      }
       if (strays > 0) this.caution(strayText(collection, strays));
     }
     const failed = collections.filter(({ consistent }) => !consistent);
@@ -57,11 +62,12 @@ export default class IndexCheckCommand extends InspectingCommand<typeof IndexChe
 
   async #check({ path, rows: collection }: OpenedCollection): Promise<CheckedCollection> {
     const format = (count: number): string => formatCountOf(count, 'row');
-    const { isConsistent, rows, strayRows, indexes } = await this.withProgress(
+    const { isConsistent, rows, strayRows, misplacedRows, indexes } = await this.withProgress(
       { label: `Checking ${formatPath(path)}`, format },
       (update) => collection.check({ signal: this.signal, onProgress: (done) => update(done.rows) }),
     );
-    return { collection: path, consistent: isConsistent, rows, stray_rows: strayRows, indexes };
+    const misplaced = misplacedRows === undefined ? {} : { misplaced_rows: misplacedRows };
+    return { collection: path, consistent: isConsistent, rows, stray_rows: strayRows, ...misplaced, indexes };
   }
 
   #rowsOf({ collection, rows, indexes }: CheckedCollection): Row[] {
@@ -91,7 +97,9 @@ function inconsistency(failed: readonly CheckedCollection[]): NokvError {
   return new NokvError('NOKV_UNHEALTHY', `The check has found problems in ${names}`, {
     hint: needsRebuild
       ? 'Run "nokv index rebuild --collection NAME" for each collection with a stale index, or with missing or extra entries'
-      : 'Save and delete the stray rows, because define fails while they exist',
+      : failed.some(({ stray_rows: strays }) => strays > 0)
+        ? 'Save and delete the stray rows, because define fails while they exist'
+        : 'Correct or delete the rows whose fields contradict their key',
     details: { collections: failed.length },
   });
 }

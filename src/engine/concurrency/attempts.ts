@@ -136,7 +136,8 @@ export async function runAttempts<T, C, X extends Attempted<C>>(
         if (!mustRestart(transaction, retries)) {
           // A conflict of some other transaction that `fn` ran is an ordinary error of `fn`, and is not retried.
           if (!transaction.hasFailedWith(error)) throw error;
-          if (!(error instanceof ConflictError) || attempt === retries) throw atCaller(error);
+          // An `insert` of an existing key would fail again, so its conflict is not retryable.
+          if (!(error instanceof ConflictError && error.retryable) || attempt === retries) throw atCaller(error);
           assert(error.outcome === 'none', 'attempts: a commit in doubt is not repeated');
         }
       }

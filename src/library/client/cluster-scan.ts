@@ -10,6 +10,7 @@
  * skips rows.
  */
 
+import { arrayOf } from '../../base/rows/scan-helpers.js';
 import { checkNumeric } from '../../base/arguments/early-checks.js';
 import type { Key } from '../../base/arguments/types.js';
 import { compareArrays, detach } from '../../base/bytes/bytes.js';
@@ -180,6 +181,10 @@ export class ClusterScan implements AsyncIterable<Row> {
   /** Makes the scan skip the rows of collections and locks. Requires that no row has been read. @internal */
   hideForeign(foreign: RemoteForeignRows): void {
     this.#foreign = foreign;
+  }
+
+  toArray(): Promise<Row[]> {
+    return arrayOf(this);
   }
 
   /** Makes the scan usable in `for await`. Leaving the loop ends the scan. */

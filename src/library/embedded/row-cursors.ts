@@ -1,5 +1,6 @@
 /** Wraps the byte-level scans and iterators to decode each row. */
 
+import { addIteratorHelpers } from '../../base/rows/scan-helpers.js';
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { KeyMemory } from '../../engine/iterators/key-memory.js';
 import { decodeUserKey } from '../../engine/key.js';
@@ -60,6 +61,10 @@ export class DecodedScan implements Iterable<AnyRow>, AsyncIterable<AnyRow> {
   /** It returns decoded rows, whatever its type says. */
   readonly #scan: Scan;
   readonly #format: RowFormat;
+
+  static {
+    addIteratorHelpers(this);
+  }
 
   constructor(scan: Scan, format: RowFormat, isKeysOnly: boolean) {
     this.#scan = scan;

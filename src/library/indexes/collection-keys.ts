@@ -28,6 +28,7 @@ import {
   VALUE_ENCODINGS,
 } from './format/definition.js';
 import { definitionKeyOf, ENTRIES_NAME, META_NAME, ROWS_NAME } from './format/layout.js';
+import { isSameKey, otherKey, RowKey } from './format/row-key.js';
 import type { ByteReads, ByteTransaction, IndexHost, RunOptions } from './host.js';
 import type { StandardSchema } from './standard-schema.js';
 import type { SeenClaims } from './write/claim-filter.js';
@@ -58,6 +59,9 @@ export interface LiveIndex extends StoredIndex {
   readonly format: RowFormat;
 }
 
+/** What a writer must obey under one definition: the indexes to maintain, and the key of its rows if it has one. */
+export type Maintained = readonly LiveIndex[] & { readonly key?: RowKey };
+
 /** Returns bytes as a string, for use as the key of a map. */
 export const idOf = (bytes: Uint8Array): string =>
   (Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes)).toString('latin1');
@@ -84,7 +88,7 @@ export class CollectionLayout {
   arrayIndexes = 0;
   #definitionBytes: Uint8Array | undefined;
   #indexes: readonly LiveIndex[] = [];
-  #maintained: readonly LiveIndex[] = [];
+  #maintained: Maintained = [];
 
   /**
    * `parent` is the key prefix of the collection that contains this one. @throws TypeError, RangeError for a bad name
@@ -143,6 +147,9 @@ export class CollectionLayout {
     }
     const definition = decodeDefinition(bytes, this.name);
     this.arrayIndexes = definition.indexes.filter(({ each }) => each !== undefined).length;
+    // A handle without a key may outlive the addition of one. Its writes are then checked against the stored key.
+    const { key } = this.form;
+    if (key !== undefined && !isSameKey(key, definition.key)) throw otherKey(this.name, definition.key);
     const { keyEncoding, valueEncoding } = definition;
     if (keyEncoding === this.encodings.keyEncoding && valueEncoding === this.encodings.valueEncoding) return definition;
     throw new NokvError('NOKV_INVALID', `${what}: it is defined with other encodings`, {
@@ -167,19 +174,20 @@ export class CollectionLayout {
     this.#maintained = definition.indexes.flatMap((index) =>
       idsOf(index).map((id) => this.#prepare(definition, index, id, rank++)),
     );
+    if (definition.key !== undefined) Object.assign(this.#maintained, { key: new RowKey(this, definition.key) });
     this.seenClaims = undefined;
     this.#definitionBytes = bytes && new Uint8Array(bytes);
     return this.#indexes;
   }
 
   /** Like `indexesOf`, but lists an index once for each id under which writers must maintain it. */
-  maintainedOf(bytes: Uint8Array | undefined): readonly LiveIndex[] {
+  maintainedOf(bytes: Uint8Array | undefined): Maintained {
     this.indexesOf(bytes);
     return this.#maintained;
   }
 
   /** The result of `maintainedOf` for the definition that this handle has read last. */
-  get lastMaintained(): readonly LiveIndex[] {
+  get lastMaintained(): Maintained {
     return this.#maintained;
   }
 
@@ -209,6 +217,8 @@ export class CollectionKeys extends CollectionLayout {
   readonly host: IndexHost;
   /** The schema that the writes of this handle must pass. It is not stored, so other handles may have another one. */
   readonly schema: StandardSchema | undefined;
+  /** Derives the key of a row. Undefined if the collection had no key when this handle was created. */
+  readonly ownKey: RowKey | undefined;
   /** The indexes that the `define` of this handle has declared, in their order. */
   declared: readonly IndexShape[] = [];
 
@@ -217,6 +227,7 @@ export class CollectionKeys extends CollectionLayout {
     super(host.prefix, name, form);
     this.host = host;
     this.schema = schema;
+    this.ownKey = form.key === undefined ? undefined : new RowKey(this, form.key);
   }
 
   /**

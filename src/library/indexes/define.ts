@@ -10,7 +10,9 @@ import { IN_METADATA } from '../../base/rows/metadata-key.js';
 import { BYTE_ROWS } from '../encoding/call-options.js';
 import { decodeRecord, mustMatchRecord, recordKeyOf } from '../encoding/encoding-record.js';
 import { CollectionKeys, unfinishedAdoption } from './collection-keys.js';
-import { DefinedRows, shapeOf } from './defined-rows.js';
+import { declaredShapes, declareIndexes } from './declared-indexes.js';
+import { mustAllowKey, olderReleaseOf, withKey } from './define-key.js';
+import { DefinedRows } from './defined-rows.js';
 import {
   decodeDefinition,
   type Definition,
@@ -22,11 +24,13 @@ import {
   type RowForm,
   VALUE_ENCODINGS,
 } from './format/definition.js';
+import { indexedValue } from './format/entries.js';
 import { internalPrefixOf } from './format/layout.js';
+import { checkedKey, mustMatchKey } from './format/row-key.js';
 import type { ByteReads, ByteTransaction, IndexHost } from './host.js';
-import { ensureIndex, resumeSweep } from './maintenance/backfill.js';
+import { resumeSweep } from './maintenance/backfill.js';
 import { checkStepOptions, hasRows, readStep, stepsOf } from './maintenance/steps.js';
-import { IndexReader } from './read/index-reader.js';
+import { TYPE_ONLY } from './row-type.js';
 import { checkSchema } from './schema/validate.js';
 import type { AnyDefineOptions } from './types.js';
 import { fixedExpiry } from './write/writes.js';
@@ -37,13 +41,16 @@ const DEFAULT_KEY_ENCODING = 'ordered';
 /** It writes nothing if the collection is already defined, so read-only databases and roles can call it. */
 export async function define(host: IndexHost, name: string, options: AnyDefineOptions = {}): Promise<DefinedRows> {
   checkOptions(options);
-  const { keyEncoding, valueEncoding, adopt: mayAdopt = false, schema, key } = options;
+  const { keyEncoding, valueEncoding, adopt: mayAdopt = false } = options;
+  const schema = options.schema?.['~standard'].vendor === TYPE_ONLY ? undefined : options.schema;
+  const [key, shapes] = [checkedKey(options.key), declaredShapes(options.indexes)];
   const request = { keyEncoding, valueEncoding, key, mayAdopt };
   const unknown = new CollectionKeys(host, name, encodingsOf(request, NO_ENCODINGS));
   const found = await unknown.read((transaction) => inspect(unknown, transaction, request));
   let { definition } = found;
   if (!found.isStored) {
-    const proposed = new CollectionKeys(host, name, await newEncodingsOf(unknown, request));
+    const proposed = new CollectionKeys(host, name, { ...(await newEncodingsOf(unknown, request)), key });
+    await mustAllowKey(host, name, proposed.form);
     if (definition.isAdopting) await mustBeAdoptable(proposed, options);
     definition = await proposed.transaction(async (transaction) => {
       const now = await inspect(proposed, transaction, request);
@@ -55,17 +62,13 @@ export async function define(host: IndexHost, name: string, options: AnyDefineOp
       return now.definition;
     }, OWN_SYNC);
   }
+  definition = await withKey(host, name, definition, key);
   // Only now are the encodings certain, because another program may have stored its definition first.
   const keys = new CollectionKeys(host, name, definition, schema);
   if (definition.isAdopting) await adopt(keys, options);
   await resumeSweep(keys, definition);
   const collection = new DefinedRows(keys);
-  for (const [indexName, given] of Object.entries(options.indexes ?? {})) {
-    const shape = shapeOf(indexName, 'fields' in given ? given : { fields: given });
-    await ensureIndex(keys, shape, options);
-    keys.declared = [...keys.declared, shape];
-    Object.assign(collection, { [indexName]: new IndexReader(keys, shape) });
-  }
+  await declareIndexes(collection, shapes, options);
   return collection;
 }
 
@@ -90,9 +93,7 @@ async function newEncodingsOf({ host, name }: CollectionKeys, request: Request):
   const { keyEncoding = DEFAULT_KEY_ENCODING, valueEncoding = 'object' } = request;
   if (valueEncoding !== 'object' || (await host.allowsObjectRows())) return { keyEncoding, valueEncoding };
   if (request.valueEncoding === undefined) return { keyEncoding, valueEncoding: 'msgpack' };
-  const [reason, step] = host.isEmbedded
-    ? ['another process of the database may run release 0.10.0', 'Upgrade all processes']
-    : ['the cluster version is too low', 'Run `nokv cluster upgrade`'];
+  const [reason, step] = olderReleaseOf(host);
   throw new NokvError('NOKV_FORMAT', `Cannot define collection "${name}" with valueEncoding "object": ${reason}`, {
     details: { collection: name },
     hint: `${step}, or use the valueEncoding "msgpack"`,
@@ -185,8 +186,15 @@ async function mustBeAdoptable(keys: CollectionKeys, options: AnyDefineOptions):
       if (key.length > keyBytesMax) {
         throw rangeError(`Cannot adopt collection "${keys.name}": a stored key exceeds ${keyBytesMax} bytes`);
       }
+      mustKeepKey(keys, key, value);
     }
   }
+}
+
+/** Checks a plain row against the key of the definition. @throws as `mustMatchKey` */
+function mustKeepKey(keys: CollectionKeys, plainKey: Uint8Array, value: Uint8Array): void {
+  if (keys.form.key === undefined) return;
+  mustMatchKey(keys, keys.rowKey(plainKey.subarray(keys.plainPrefix.length)), indexedValue(keys, value));
 }
 
 function undecodable({ name: collection }: CollectionKeys, cause: Error): NokvError {
@@ -226,6 +234,7 @@ async function moveRows(
   const { plainPrefix: prefix } = keys;
   const { rows, last } = await readStep(transaction, { prefix }, after);
   for (const { key, value, expiresAt } of rows) {
+    mustKeepKey(keys, key, value);
     transaction.put(keys.rowKey(key.subarray(prefix.length)), value, fixedExpiry(expiresAt));
     if (transaction.delAnyVersion === undefined) transaction.del(key);
     else transaction.delAnyVersion(key);

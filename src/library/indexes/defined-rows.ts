@@ -31,6 +31,7 @@ import { Scope } from './txn/scope.js';
 import { type DefinedPlace, DefinedTransactionView, modifyOnCluster, transact } from './txn/transaction.js';
 import type { CollectionCheck, IndexInfo, IndexOptions, StepOptions } from './types.js';
 import { type CollectionWrites, writesOf } from './write/collection-writes.js';
+import { insertOf } from './write/insert.js';
 import { type BatchCaller, writeMixedBatch } from './write/mixed-batch.js';
 import { modifiedRow } from './write/modify.js';
 import { batchOf, DELETED, rangeWriteOf, type Write, WRITE_NAMES, writeOf } from './write/writes.js';
@@ -48,6 +49,7 @@ export class DefinedRows implements DefinedPlace {
   readonly keyEncoding: string;
   readonly valueEncoding: string;
   readonly keys: CollectionKeys;
+  View = DefinedTransactionView;
   protected readonly currentRows: () => PlainView;
   /** The plain collection with the same name, which contains the nested collections. */
   readonly #parent: PlainView;
@@ -59,7 +61,7 @@ export class DefinedRows implements DefinedPlace {
     forwardMethods(this, ['collection', 'collections', 'define'], (self) => self.#parent);
     forwardMethods(this, ['lock', 'tryLock', 'election'], (self) => self.#parent.locksFor(self));
     const writes = ['del', 'batch', 'modify', 'clear', 'deleteRange', 'drop', 'dropIndex', 'transaction'] as const;
-    guardWrites(this, writes, (self) => self.keys.host.store.strayWrites);
+    guardWrites(this, ['insert', ...writes], (self) => self.keys.host.store.strayWrites);
   }
 
   constructor(keys: CollectionKeys) {
@@ -109,6 +111,12 @@ export class DefinedRows implements DefinedPlace {
     } catch (error) {
       return rejectedWith(error);
     }
+  }
+
+  async insert(given: unknown, options: PutOptions = {}): Promise<unknown> {
+    const { write, row } = insertOf(this.keys, given, options, WRITE_NAMES.insert);
+    await this.#write([write], options);
+    return row;
   }
 
   async modify(key: unknown, fn: (value: unknown) => unknown, options?: object): Promise<unknown> {
@@ -189,7 +197,7 @@ export class DefinedRows implements DefinedPlace {
 
   /** Implements `LayeredPlace`. */
   joinTransaction(transaction: ByteTransaction, database = this.keys.host.database): DefinedTransactionView {
-    return new DefinedTransactionView(Scope.join(this.keys, transaction, database), this);
+    return new this.View(Scope.join(this.keys, transaction, database), this);
   }
 
   async index(name: string, options: IndexOptions): Promise<IndexReader> {

@@ -35,17 +35,17 @@ export interface StepOptions {
  * The options of `define`, which takes any subset of them. The first `define` stores the encodings, and no later one
  * may name others.
  */
-export interface DefineOptions<KE = EncodingName, S = undefined> extends StepOptions {
+export interface DefineOptions<KE = EncodingName, S = undefined, F = string | readonly string[], X = AnyIndexes> extends StepOptions {
   /**
    * The encoding of the keys. A custom codec cannot be stored. Default: the stored encoding, or `ordered` for a new
    * collection.
    */
-  readonly keyEncoding: KE;
+  readonly keyEncoding: KE | undefined;
   /**
    * The encoding of the values. Default: the stored encoding, or `object` for a new collection. That default is
    * `msgpack` below cluster version 5, and while a process of release 0.10.0 shares the database.
    */
-  readonly valueEncoding: 'object' | 'msgpack' | 'json';
+  readonly valueEncoding: 'object' | 'msgpack' | 'json' | undefined;
   /**
    * A synchronous Standard Schema, for example of zod, Valibot or ArkType. Every write of the returned handle stores
    * the schema's output, or fails. Reads do not validate. The schema is not stored, so commands and other handles do
@@ -56,11 +56,19 @@ export interface DefineOptions<KE = EncodingName, S = undefined> extends StepOpt
    * Moves the rows of the plain collection with this name into the defined one. Stop its writers first. Default: false.
    */
   readonly adopt?: boolean;
-  /** The field that is the key of a row, or the fields whose values form its tuple key. */
-  readonly key?: string | readonly string[];
-  /** The indexes of the collection, by name. */
-  readonly indexes?: Readonly<Record<string, readonly string[] | IndexOptions>>;
+  /**
+   * The field that is the key of a row, or the fields whose values form its tuple key. The definition stores it, and
+   * every writer refuses a row that contradicts its key. Default: the stored key, or none for a new collection.
+   */
+  readonly key?: F | undefined;
+  /**
+   * The indexes, each as a list of fields or as the options of `index`. Their names must begin with `by`. Each becomes
+   * a property of the collection and of its views in transactions. `define` builds the missing ones, and drops none.
+   */
+  readonly indexes?: X | undefined;
 }
+
+type AnyIndexes = Readonly<Record<`by${string}`, readonly string[] | IndexOptions>>;
 
 /** The options of any call of `define`. */
 export type AnyDefineOptions = Partial<DefineOptions<EncodingName, StandardSchema>>;
@@ -130,7 +138,7 @@ export interface IndexCheck {
 
 /** The result of `DefinedCollection.check`. */
 export interface CollectionCheck {
-  /** True if there are no stray rows, and no index is stale or has missing or extra entries. */
+  /** True if there are no stray or misplaced rows, and no index is stale or has missing or extra entries. */
   readonly isConsistent: boolean;
   /** The number of rows. */
   readonly rows: number;
@@ -139,6 +147,11 @@ export interface CollectionCheck {
    * collection.
    */
   readonly strayRows: number;
+  /**
+   * The number of rows whose fields contradict their key. Only an ingest or a raw write can store such a row. A
+   * collection without the option `key` lacks this property.
+   */
+  readonly misplacedRows?: number;
   /** The findings for each stored index. */
   readonly indexes: readonly IndexCheck[];
 }
@@ -158,7 +171,13 @@ type CheckedLevels<V> = [Nested<Nested<Nested<Nested<V>>>>] extends [never] ? 5 
  * The paths of the fields of `V` that can be indexed without `each`. The compiler checks five levels of a path, but
  * only two if the path leads into a recursive or deeper type.
  */
-export type FieldPath<V, Depth extends readonly unknown[] = [], Held = Leaf> = unknown extends V
+// If `V` is a type parameter, the compiler evaluates an indexed distributive condition with the constraint of `V`. A
+// generic function can therefore name the fields of that constraint.
+export type FieldPath<V, Depth extends readonly unknown[] = [], Held = Leaf> = (V extends unknown
+  ? [Paths<V, Depth, Held>]
+  : never)[0];
+
+type Paths<V, Depth extends readonly unknown[], Held> = unknown extends V
   ? string
   : V extends IndexValue | Unindexable | undefined
     ? never
@@ -167,7 +186,7 @@ export type FieldPath<V, Depth extends readonly unknown[] = [], Held = Leaf> = u
       : {
           [P in keyof V & string]-?:
             | (unknown extends V[P] ? P : [Extract<V[P], Held>] extends [never] ? never : P)
-            | `${P}.${FieldPath<V[P], [...Depth, unknown], Held>}`;
+            | `${P}.${Paths<V[P], [...Depth, unknown], Held>}`;
         }[keyof V & string];
 
 /** The paths of the fields of `V` that can be indexed with `each`. */
@@ -203,10 +222,10 @@ type FieldAt<V, P> = unknown extends V
 
 /** The tuple of values by which an index with the paths `F` finds rows of type `V`. */
 export type FieldValues<V, F extends readonly unknown[]> = {
-  readonly [I in keyof F]: FieldAt<V, F[I]>;
+  readonly [I in keyof F]: (V extends unknown ? [FieldAt<V, F[I]>] : never)[0];
 };
 
 /** Like `FieldValues`, but for a sparse index, which holds no null. */
 export type SparseValues<V, F extends readonly unknown[]> = {
-  readonly [I in keyof F]: Exclude<FieldAt<V, F[I]>, null>;
+  readonly [I in keyof F]: (V extends unknown ? [Exclude<FieldAt<V, F[I]>, null>] : never)[0];
 };

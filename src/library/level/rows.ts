@@ -129,7 +129,7 @@ export class Rows<T> implements Items<T> {
     const { keysOnly, isCopied } = this.#options;
     const snapshot = this.#snapshot;
     // oxlint-disable-next-line typescript/no-unsafe-class-instance-assignment -- a scan without encodings is the engine's own
-    return this.#db.scan({ ...bounds, reverse, keysOnly, snapshot, reuse: isCopied }) as Scan;
+    return this.#db.scan({ ...bounds, reverse, keysOnly, snapshot, reuse: isCopied }) as unknown as Scan;
   }
 
   #nextTurn(): Promise<void> {

@@ -32,6 +32,8 @@ export interface TypedScan<K, V> extends AsyncIterable<TypedRow<K, V>> {
   next(): Promise<TypedRow<K, V> | undefined>;
   /** Returns the next `count` rows, or fewer if the scan ends. */
   take(count: number): Promise<TypedRow<K, V>[]>;
+  /** Returns all remaining rows, and closes the scan. */
+  toArray(): Promise<TypedRow<K, V>[]>;
   /**
    * Continues at the first row at or after `key`, in the direction of the scan and within its range. It can also move
    * back, but a scan that has ended stays closed.

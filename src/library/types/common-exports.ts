@@ -14,7 +14,6 @@ export {
   ConflictError,
   type ConflictReason,
   DuplicateError,
-  hasCode,
   IoError,
   NokvError,
   type NokvErrorCode,
@@ -28,6 +27,8 @@ export {
 export { endOf, type PrefixEnd, type TupleEnd } from '../../base/prefix-end.js';
 export type { Change, DeleteChange, PutChange } from '../../base/rows/change.js';
 export type { ModifyOptions, TxnModifyOptions } from '../../engine/concurrency/modify.js';
+export { hasCode } from '../has-code.js';
+export { rowType } from '../indexes/row-type.js';
 export type { SchemaInput, SchemaOutput, StandardSchema } from '../indexes/standard-schema.js';
 export type {
   CollectionCheck,
@@ -65,6 +66,7 @@ export type {
   DatabaseTransaction,
   DefinedCollection,
   DefinedTransaction,
+  IndexedCollection,
 } from './database.js';
 export type {
   DefinedOperation,

@@ -32,6 +32,8 @@ export interface DatabaseScan<K = Uint8Array, V = Uint8Array> extends AsyncItera
   next(): Awaitable<DatabaseRow<K, V> | undefined>;
   /** Returns the next `count` rows, or fewer if the scan ends. */
   take(count: number): Awaitable<DatabaseRow<K, V>[]>;
+  /** Returns all remaining rows, and closes the scan. */
+  toArray(): Awaitable<DatabaseRow<K, V>[]>;
   /**
    * Continues at the first row at or after `key` in scan direction, within the scan's range. A finished scan stays
    * finished.

@@ -22,6 +22,7 @@ import type { DefineOptions } from '../indexes/types.js';
 import type { LockCalls } from '../locks/types.js';
 import type { HandleCalls, TransactionCalls } from './calls.js';
 import type { DatabaseRow, DatabaseScan, DatabaseSnapshot } from './database-reads.js';
+import type { DeclaredValues, IndexesWhoseNamesBeginWithBy, KeyFrom, KeyOption, OnlyBy } from './declared.js';
 import type {
   DefinedMethods,
   DefinedModify,
@@ -181,40 +182,43 @@ export interface DefineCalls<T extends ReadTiming> {
    * calls write nothing, so they also work in a read-only database and with a read-only role. See
    * docs/guides/indexes.md.
    *
-   * TypeScript infers the type of the rows from `schema`. The keys have the type `string` unless `keyEncoding` is
-   * given. For other keys, name their type:
-   * `define<number, typeof User>('users', { schema: User })`, or `define<number, User>('users')` without a schema.
+   * TypeScript infers the type of the rows from `schema`, and from it those of the `key` and the `indexes`. A program
+   * without a schema passes `rowType<User>()` instead. Without `key`, the keys have the type `string` unless
+   * `keyEncoding` is given, or their type is named: `define<number, typeof User>('users', { schema: User })`, or
+   * `define<number, User>('users')`.
    * @example
    * ```ts
-   * const users = await db.define('users');
-   * const byEmail = await users.index('email', { fields: ['email'], unique: true });
-   * await users.put('u1', { name: 'Ada', email: 'ada@example.com' });
-   * console.log((await byEmail.get(['ada@example.com'])).key); // u1
+   * const users = await db.define('users', { key: 'id', indexes: { byEmail: { fields: ['email'], unique: true } } });
+   * await users.insert({ id: 'u1', name: 'Ada', email: 'ada@example.com' });
+   * console.log((await users.byEmail.get(['ada@example.com'])).key); // u1
    * ```
+   * @throws NOKV_INVALID if the collection has another key, or a declared index with other options.
    * @throws NOKV_INVALID if the collection has other encodings, or if a plain collection of this name has rows and
    * `adopt` is not set.
    * @throws NOKV_ENCODING if a row to adopt does not have these encodings. Nothing was changed.
    * @throws NOKV_FORMAT if a newer release has defined the collection in a format that this one does not know.
    */
-  // A call may name the first two types. If it does not, they keep their defaults, and the compiler infers the other
-  // two.
+  // A call may name the first two types. If it does not, they keep their defaults, and the compiler infers the
+  // others.
   define<
     Encoding = undefined,
     Schema = StandardSchema,
     const KE extends EncodingName | undefined | Encoding = Encoding,
     S extends StandardSchema = Schema & StandardSchema,
+    const F extends KeyOption<SchemaOutput<S>> | undefined = undefined,
+    const X extends IndexesWhoseNamesBeginWithBy<SchemaOutput<S>> = Record<never, never>,
   >(
     name: NameIf<Encoding, EncodingName | undefined, EncodingNameOrGiveBothKeyAndRowType> &
       NameIf<Schema, StandardSchema, OnlyForTheTypeOfASchema>,
-    options?: Partial<DefineOptions<KE, S>>,
-  ): Promise<DefinedCollection<DefinedKey<KE>, SchemaOutput<S>, T, SchemaInput<S>>>;
+    options?: Partial<DefineOptions<KE, S, F, X & NoInfer<OnlyBy<X>>>>,
+  ): Promise<Declared<S, KE, F, X, T>>;
   define<DK, S>(
     name: NameIf<S, StandardSchema, OnlyForTheTypeOfASchema>,
-    options: Partial<DefineOptions<Extract<EncodingOf<DK>, string>, S>> & { readonly schema: S },
+    options: NamedOptions<DK, S, SchemaOutput<S & StandardSchema>> & { readonly schema: S },
   ): Promise<DefinedCollection<DK, SchemaOutput<S & StandardSchema>, T, SchemaInput<S & StandardSchema>>>;
   define<DK, DV>(
     name: string,
-    options?: Partial<DefineOptions<Extract<EncodingOf<DK>, string>, SchemaFor<DV>>>,
+    options?: NamedOptions<DK, SchemaFor<DV>, DV>,
   ): Promise<DefinedCollection<DK, DV, T>>;
 }
 
@@ -223,14 +227,14 @@ type DefinedScanRange<K> = DefinedRange<K> & Pick<ScanOptions, 'limit'>;
 /**
  * A collection with stored encodings and indexes. `define` returns it. Its reads are synchronous in an embedded
  * database (`T` is `sync`). Reads return values of the type `V`, and writes take `I`, which is the input of the schema.
- * It has no `add`, `min` and `max`.
+ * It has no `add`, `min` and `max`. `Views` has the declared indexes of its transactions.
  */
-export interface DefinedCollection<K, V, T extends ReadTiming = ReadTiming, I = V>
+export interface DefinedCollection<K, V, T extends ReadTiming = ReadTiming, I = V, Views = unknown>
   extends
     DefinedMethods<K, V, T, DefinedReadOptions, I>,
     DefineCalls<T>,
-    LockCalls<DefinedTransaction<K, V, T, I>>,
-    HasView<[DefinedTransaction<K, V, T, I>]> {
+    LockCalls<DefinedTransaction<K, V, T, I> & Views>,
+    HasView<[DefinedTransaction<K, V, T, I> & Views]> {
   /** Opens a scan over a range of keys. Close the scan if you do not read it to the end. */
   scan(options?: DefinedReadOptions & DefinedScanRange<K>): DefinedScan<K, V, T>;
   /**
@@ -244,7 +248,7 @@ export interface DefinedCollection<K, V, T extends ReadTiming = ReadTiming, I = 
    * @throws the errors of `put`, NOKV_CONFLICT if the last retry has conflicted too, and whatever `fn` throws
    */
   transaction<R>(
-    fn: (transaction: DefinedTransaction<K, V, T, I>) => R | Promise<R>,
+    fn: (transaction: DefinedTransaction<K, V, T, I> & Views) => R | Promise<R>,
     options?: Pick<TxnUpdateOptions, 'timeoutMs' | 'durability'> & {
       /** How often `fn` runs again after a conflict, from 0 to 1000. Default: 10. */
       readonly retries?: number;
@@ -252,14 +256,14 @@ export interface DefinedCollection<K, V, T extends ReadTiming = ReadTiming, I = 
   ): Promise<R>;
   /** Like `transaction`, but makes only one attempt. To change one row, use `modify`. */
   update<R>(
-    fn: (transaction: DefinedTransaction<K, V, T, I>) => R | Promise<R>,
+    fn: (transaction: DefinedTransaction<K, V, T, I> & Views) => R | Promise<R>,
     options?: Pick<TxnUpdateOptions, 'timeoutMs' | 'durability'>,
   ): Promise<R>;
   /** Begins a serializable transaction, which the caller must end with `commit` or `rollback`. */
-  begin(options?: Pick<TxnOptions, 'readOnly' | 'timeoutMs'>): DefinedTransaction<K, V, T, I>;
+  begin(options?: Pick<TxnOptions, 'readOnly' | 'timeoutMs'>): DefinedTransaction<K, V, T, I> & Views;
   /** Runs `fn` in a read-only transaction, in which rows and indexes are read from one snapshot. */
   view<R>(
-    fn: (transaction: DefinedTransaction<K, V, T, I>) => R,
+    fn: (transaction: DefinedTransaction<K, V, T, I> & Views) => R,
     options?: Pick<TxnOptions, 'timeoutMs'>,
   ): { sync: R; async: Promise<Awaited<R>> }[T];
   /** Returns a plain collection that is nested in this one. It inherits the encodings that `options` does not set. */
@@ -267,6 +271,28 @@ export interface DefinedCollection<K, V, T extends ReadTiming = ReadTiming, I = 
   /** Returns the sorted names of the non-empty collections that are nested in this one. */
   collections(): Timed<string[], T>;
 }
+
+/**
+ * The result of `define` with the option `indexes`. `X` maps the name of each index to the tuple of the types of its
+ * fields. The collection and its views in transactions have a property for each.
+ */
+export type IndexedCollection<K, V, X, T extends ReadTiming = ReadTiming, I = V> = DefinedCollection<
+  K,
+  V,
+  T,
+  I,
+  { readonly [N in keyof X]: IndexReads<K, V, Extract<X[N], readonly unknown[]>, T> }
+> & { readonly [N in keyof X]: Index<K, V, Extract<X[N], readonly unknown[]>, T> };
+
+/** The result of `define` for the schema `S`, and the options `keyEncoding`, `key` and `indexes` of these types. */
+type Declared<S extends StandardSchema, KE, F, X, T extends ReadTiming, V = SchemaOutput<S>> = [keyof X] extends [never]
+  ? DefinedCollection<KeyFrom<V, F, DefinedKey<KE>>, V, T, SchemaInput<S>>
+  : IndexedCollection<KeyFrom<V, F, DefinedKey<KE>>, V, DeclaredValues<V, X>, T, SchemaInput<S>>;
+
+/** The options of `define` if the caller names the type `K` of the keys. `V` is the type of the rows. */
+type NamedOptions<K, S, V> = Partial<
+  DefineOptions<Extract<EncodingOf<K>, string>, S, NoInfer<KeyOption<V>>, NoInfer<IndexesWhoseNamesBeginWithBy<V>>>
+>;
 
 /** The view of a transaction on a defined collection. Its reads see one snapshot and the writes of the transaction. */
 export interface DefinedTransaction<K, V, T extends ReadTiming = ReadTiming, I = V>
@@ -280,7 +306,9 @@ export interface DefinedTransaction<K, V, T extends ReadTiming = ReadTiming, I =
   /**
    * Returns a view of this transaction on a defined collection, an index, or a plain collection of the same database.
    */
-  in<CK, CV, CI = CV>(collection: DefinedCollection<CK, CV, ReadTiming, CI>): DefinedTransaction<CK, CV, T, CI>;
+  in<CK, CV, CI = CV, Views = unknown>(
+    collection: DefinedCollection<CK, CV, ReadTiming, CI, Views>,
+  ): DefinedTransaction<CK, CV, T, CI> & Views;
   in<CK, CV, F extends readonly unknown[]>(index: Index<CK, CV, F>): IndexReads<CK, CV, F, T>;
   in<CK, CV>(collection: Place<CK, CV>): DefinedReads<CK, CV, T, InFamily> & DatabaseTransaction<CK, CV>;
 }

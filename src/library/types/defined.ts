@@ -4,6 +4,7 @@
  */
 
 import type { PutOptions, RowEntry, WriteConditions, WriteOptions } from '../../base/arguments/types.js';
+import type { IteratorHelpers } from '../../base/rows/scan-helpers.js';
 import type { Change, Watch, WatchOptions } from '../../base/rows/change.js';
 import type { ModifyOptions, TxnModifyOptions } from '../../engine/concurrency/modify.js';
 import type { ScanOptions } from '../../engine/requests.js';
@@ -41,6 +42,7 @@ type OneOrMore<T> = readonly [T, ...T[]];
  */
 type AnyName<N> = string extends N ? N : never;
 type ExpiryOptions = Pick<PutOptions, 'ttlMs' | 'expiresAt' | 'keepExpiry'>;
+type InsertExpiry = Pick<PutOptions, 'ttlMs' | 'expiresAt'>;
 type Conditions<V> = WithValue<WriteConditions, V>;
 export type DefinedRange<K> = Range<K> & Pick<ScanOptions, 'reverse' | 'keysOnly'>;
 
@@ -109,18 +111,19 @@ export interface IndexScanOptions<F extends readonly unknown[]> extends IndexRan
 }
 
 type SyncIterable<K, V, T extends ReadTiming> = {
-  sync: Iterable<DatabaseRow<K, V>>;
-  async: unknown;
+  sync: Iterable<DatabaseRow<K, V>> & IteratorHelpers<DatabaseRow<K, V>>;
+  async: { toArray(): Promise<DatabaseRow<K, V>[]> };
 }[T];
 
 /**
- * The scan of a defined collection. It is a `DatabaseScan`, which in an embedded database also works with `for...of`.
+ * The scan of a defined collection. It is a `DatabaseScan`, which in an embedded database also works with `for...of`, and
+ * has the helpers of iterators.
  */
-export type DefinedScan<K, V, T extends ReadTiming = ReadTiming> = DatabaseScan<K, V> & SyncIterable<K, V, T>;
+export type DefinedScan<K, V, T extends ReadTiming = ReadTiming> = SyncIterable<K, V, T> & DatabaseScan<K, V>;
 
 /** The scan of an index. It is like a `DefinedScan`, but has no `seek`. */
-export type IndexScan<K, V, T extends ReadTiming = ReadTiming> = Omit<DatabaseScan<K, V>, 'seek'> &
-  SyncIterable<K, V, T>;
+export type IndexScan<K, V, T extends ReadTiming = ReadTiming> = SyncIterable<K, V, T> &
+  Omit<DatabaseScan<K, V>, 'seek'>;
 
 /** The reads of an index, outside or inside a transaction. `R` is the type of their options. */
 export interface IndexReads<K, V, F extends readonly unknown[], T extends ReadTiming = ReadTiming, R = unknown> {
@@ -227,8 +230,13 @@ export interface DefinedWrites<K, V> {
   rollback(): void;
 }
 
-/** The method `modify` of a transaction's view on a defined collection. */
+/** The methods of a transaction's view on a defined collection that return the row that they write. */
 export interface DefinedModify<K, V, I> {
+  /**
+   * Like `DefinedCollection.insert`, but buffers the write, and returns the row at once. An existing key fails the
+   * whole transaction with NOKV_CONFLICT, in the way that a duplicate of `put` does, and the transaction is not retried.
+   */
+  insert(row: I, options?: InsertExpiry): V;
   /**
    * Like `DefinedCollection.modify`, but buffers the write, so that it commits with the transaction. Await the result.
    * An embedded database returns it directly if `fn` is synchronous.
@@ -262,11 +270,26 @@ export interface DefinedMethods<K, V, T extends ReadTiming, R, I = V> extends De
    * @throws NOKV_ENCODING if an indexed field holds an object, or an array without `each`. `details.field` names it.
    * @throws NOKV_INVALID if the schema refuses the value. `details.field` has the path of the field. Nothing was
    * written.
+   * @throws NOKV_INVALID if the row contradicts the `key` of the collection. `details.field` names the field.
    * @throws NOKV_INVALID if an index entry would be too large. `details.field` names its longest field.
    * @throws NOKV_CONFLICT if `ifAbsent`, `ifValue` or `ifVersion` does not hold. Nothing was written.
    * @throws the errors of a plain `put`
    */
   put(key: Given<K>, value: I, options?: WriteOptions & ExpiryOptions & Conditions<V>): Promise<void>;
+  /**
+   * Stores a new row under the key that its fields give, and resolves to the stored row, with the defaults of the
+   * schema. The collection must have the option `key`.
+   * @example
+   * ```ts
+   * const rooms = await db.define('rooms', { key: ['tenant', 'name'] });
+   * await rooms.insert({ tenant: 'acme', name: 'Attic', seats: 4 });
+   * console.log((await rooms.get(['acme', 'Attic'])).seats); // 4
+   * ```
+   * @throws NOKV_CONFLICT if the key exists. Nothing was written.
+   * @throws NOKV_INVALID if the collection has no key, or if a field of the key is missing, null or no simple value.
+   * @throws the errors of `put`
+   */
+  insert(row: I, options?: WriteOptions & InsertExpiry): Promise<V>;
   /**
    * Replaces a row by the result of `fn` in a transaction, and resolves to the stored value. If the row is absent, it
    * resolves to undefined without calling `fn`. The row keeps its expiry time unless the options set one. After a

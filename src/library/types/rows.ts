@@ -3,6 +3,7 @@
  * default to bytes. This file has only types.
  */
 
+import type { IteratorHelpers } from '../../base/rows/scan-helpers.js';
 import type {
   DeleteOptions as ByteDeleteOptions,
   DeleteRangeOptions,
@@ -85,10 +86,10 @@ export interface CountOptions {
 
 /**
  * The rows of a range, read from one snapshot. Iterate with `for...of` or `for await`, or call `next` or `take` and
- * then `close`.
- * @cluster Only `for await` iterates, and each row also has the `expiresAt` of a `TypedRow`.
+ * then `close`. The helpers of iterators, such as `map` and `toArray`, work on the scan itself.
+ * @cluster Only `for await` iterates, the only helper is `toArray`, and each row also has the `expiresAt` of a `TypedRow`.
  */
-export interface Scan<K = Uint8Array, V = Uint8Array> extends Iterable<Row<K, V>>, AsyncIterable<Row<K, V>> {
+export interface Scan<K = Uint8Array, V = Uint8Array> extends Iterable<Row<K, V>>, AsyncIterable<Row<K, V>>, IteratorHelpers<Row<K, V>> {
   /** Returns the next row. At the end, closes the scan and returns undefined. */
   next(): Row<K, V> | undefined;
   /** Returns the next `count` rows, or fewer if the scan ends. The caller owns them, even with `reuse`. */

@@ -69,6 +69,7 @@ export class Columns {
   /** A column without a type is text. */
   readonly #types: (ColumnType | undefined)[];
   readonly #keys: readonly number[];
+  readonly #isTuple: boolean;
   readonly #value: number | undefined;
   readonly #expiry: number | undefined;
   /** A record may lack the columns without a name at the end of the header. */
@@ -97,7 +98,8 @@ export class Columns {
     this.#properties = names.map((name) => (name === '' ? undefined : `${JSON.stringify(name)}:`));
     this.#cellsMin = names.findLastIndex((name) => name !== '') + 1;
     this.#keys = (options.keyColumns ?? [DEFAULT_KEY_COLUMN]).map((name) => this.#indexOf(name));
-    if (this.#keys.length > 1 && parts.isKeyJson !== true) {
+    this.#isTuple = options.isTuple ?? this.#keys.length > 1;
+    if (this.#isTuple && parts.isKeyJson !== true) {
       throw this.#refusal('several key columns make a tuple, which is not text', 'Give --key-encoding ordered');
     }
     this.#types = names.map(() => undefined);
@@ -134,7 +136,7 @@ export class Columns {
     return this.#names.flatMap((name, i) => {
       if (name === '' || this.#types[i] !== undefined) return [];
       const part = this.#keys.indexOf(i);
-      const keyPath = part < 0 ? undefined : this.#keys.length > 1 ? [String(part)] : [];
+      const keyPath = part < 0 ? undefined : this.#isTuple ? [String(part)] : [];
       const isValue = i === this.#value && this.#parts.isValueJson === true;
       return [{ name, keyPath, isValue, isField: this.#value === undefined }];
     });
@@ -176,7 +178,7 @@ export class Columns {
       if (cells[i]?.trim() === '') throw new BadRecord(`its key column ${shown(this.#names[i])} is empty`);
       return this.#fieldOf(cells, i, this.#parts.isKeyJson, this.#parts.hasKeyDates);
     });
-    return parts.length === 1 ? parts.join('') : `[${parts.join(',')}]`;
+    return this.#isTuple ? `[${parts.join(',')}]` : parts.join('');
   }
 
   #objectOf(cells: readonly string[]): string {

@@ -21,6 +21,8 @@ export interface EncodingFlags {
    * True if the collection is defined. It is not a flag: `withDefinition` sets it, together with the stored encodings.
    */
   readonly isDefined?: boolean;
+  /** The fields of the key, if the definition names them. `withDefinition` sets it. */
+  readonly storedKey?: string | readonly string[] | undefined;
 }
 
 export interface ViewFlags extends EncodingFlags {

@@ -51,6 +51,7 @@ export async function withDefinition<F extends FormatFlags>(
     'key-encoding': keyEncoding,
     'value-encoding': valueEncoding,
     isDefined: true,
+    ...(definition.key !== undefined && { storedKey: definition.key }),
   };
 }
 

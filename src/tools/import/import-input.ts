@@ -10,6 +10,7 @@ import type { CsvOptions, FileFields, ObjectFields } from '../json-lines/import-
 import { objectParser } from '../json-lines/object-line.js';
 import { type ParsedLine, parseLine } from '../json-lines/parse-line.js';
 import { fieldBytes } from '../json-lines/row-line.js';
+import { keyedParser, withStoredKey } from './derived-keys.js';
 import type { ImportOptions } from './import.js';
 import { LineOffsets } from './line-offsets.js';
 
@@ -49,15 +50,17 @@ export async function openImportInput(
   { name, chunks }: InputSource,
   flags: InputFlags,
   codec: RowCodec,
-  format: CsvOptions | ObjectFields | undefined,
+  given: CsvOptions | ObjectFields | undefined,
 ): Promise<ImportInput> {
+  const { storedKey } = flags;
+  const format = withStoredKey(given, storedKey);
   const isObjects = format !== undefined && 'keyFields' in format;
   const optionsOf = (parse: typeof parseLine): ImportInput['options'] => ({
     parse: (reader) => storedRow(parse(reader, codec), codec),
     variant: variantOf(flags, codec) + (isObjects ? `#${checksumOf(format)}` : ''),
   });
   if (format === undefined || isObjects) {
-    const parse = format && objectParser(format, codec);
+    const parse = format ? objectParser(format, codec) : storedKey ? keyedParser(storedKey, codec) : undefined;
     const options = optionsOf((reader) => parseLine(reader, codec, parse));
     const fields = format && format.valueField === undefined ? { header: [], keyFields: format.keyFields } : undefined;
     return { lines: chunks, options, format, fields, close: () => Promise.resolve() };
@@ -80,7 +83,8 @@ export async function openImportInput(
     const lines = await openCsvLines({ name, chunks: counted, onColumns }, format, {
       isKeyJson: codec.isKeyJson === true,
       isValueJson: codec.isValueJson === true,
-      hasKeyDates: keepsTypes(flags['key-encoding']),
+      // A key from fields must equal them, so it holds a date as text if the value does.
+      hasKeyDates: keepsTypes(flags['key-encoding']) && (storedKey === undefined || keepsTypes(flags['value-encoding'])),
       hasValueDates: keepsTypes(flags['value-encoding']),
     });
     return {

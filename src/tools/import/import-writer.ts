@@ -171,9 +171,9 @@ function mustAccept(refusals: Refusals, isSkipping: boolean): void {
   for (const refusal of refusals) if (refusal !== undefined && stopsImport(refusal, isSkipping)) throw refusal;
 }
 
-/** An error that names the collection but no index is about the definition, and so would refuse every row. */
+/** An error that names the collection but no index or field is about the definition, and so would refuse every row. */
 function isFaultOfRows(error: unknown): error is NokvError {
   if (!(error instanceof NokvError) || error.outcome === 'unknown') return false;
   const { code, details } = error;
-  return ROW_FAULTS.includes(code) && ('index' in details || !('collection' in details));
+  return ROW_FAULTS.includes(code) && ('index' in details || 'field' in details || !('collection' in details));
 }

@@ -15,6 +15,8 @@ export type ColumnType = (typeof COLUMN_TYPES)[number];
 export interface CsvOptions {
   /** Several columns make a tuple. Default: the column "key". */
   readonly keyColumns?: readonly string[] | undefined;
+  /** If true, a single key column makes a tuple too. */
+  readonly isTuple?: boolean | undefined;
   /**
    * Default: "value" if the file has the columns of a JSON Lines row. Otherwise the value is an object of all columns.
    */
@@ -45,6 +47,10 @@ export interface CsvOptions {
 export interface ObjectFields {
   /** Several fields make a tuple. */
   readonly keyFields: readonly string[];
+  /** If true, a single key field makes a tuple too. */
+  readonly isTuple?: boolean | undefined;
+  /** If true, a key field such as `owner.id` is a path into nested objects. */
+  readonly hasPaths?: boolean | undefined;
   /** Default: the whole object is the value. */
   readonly valueField?: string | undefined;
 }

@@ -11,10 +11,10 @@ import { checkedRow, type JsonParts, parseObject, type parseRow, shown } from '.
 
 /** Returns a replacement for `parseRow`. @throws NokvError NOKV_INVALID for a tuple without a key encoding */
 export function objectParser(
-  { keyFields, valueField }: ObjectFields,
+  { keyFields, valueField, isTuple = keyFields.length > 1, hasPaths = false }: ObjectFields,
   { isKeyJson = false, isValueJson = false }: JsonParts,
 ): typeof parseRow {
-  if (keyFields.length > 1 && !isKeyJson) {
+  if (isTuple && !isKeyJson) {
     throw new NokvError('NOKV_INVALID', 'Cannot use --key-column: several key fields make a tuple, which is not text', {
       hint: 'Give --key-encoding ordered',
     });
@@ -25,8 +25,8 @@ export function objectParser(
     if (typeof parsed === 'string') return { problem: parsed };
     const properties = propertiesOf(line);
     const texts: string[] = [];
-    for (const name of wanted) {
-      const [first, second] = properties.filter(([one]) => one === name);
+    for (const [i, name] of wanted.entries()) {
+      const [first, second] = propertiesAt(properties, hasPaths && i < keyFields.length ? name.split('.') : [name]);
       if (first === undefined) return { problem: `it has no field ${shown(name)}` };
       if (second !== undefined) return { problem: `it has the field ${shown(name)} twice` };
       texts.push(first[1]);
@@ -36,9 +36,18 @@ export function objectParser(
       const reason = problemOfKeyField(json, isKeyJson);
       if (reason !== undefined) return { problem: `its key field ${shown(keyFields[i])} ${reason}` };
     }
-    const key = texts.length === 1 ? texts.join('') : `[${texts.join(',')}]`;
+    const key = isTuple ? `[${texts.join(',')}]` : texts.join('');
     return checkedRow({ key: fieldOf(key, isKeyJson), value: fieldOf(value, isValueJson) }, isKeyJson);
   };
+}
+
+type Properties = ReturnType<typeof propertiesOf>;
+
+/** Returns the properties at a path. There are several if an object repeats a name. */
+function propertiesAt(properties: Properties, [name, ...rest]: readonly string[]): Properties {
+  const found = properties.filter(([one]) => one === name);
+  if (rest.length === 0) return found;
+  return found.flatMap(([, json]) => (json.startsWith('{') ? propertiesAt(propertiesOf(json), rest) : []));
 }
 
 function problemOfKeyField(json: string, isKeyJson: boolean): string | undefined {

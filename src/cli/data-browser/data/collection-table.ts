@@ -67,7 +67,9 @@ export class CollectionTable implements Table {
     const defined = await openCollection(store, place.path);
     const { keyEncoding, valueEncoding } = defined.keys.encodings;
     const indexes = await indexSummaries(defined);
-    const info = { isDefined: true, keyEncoding, valueEncoding, indexes };
+    const { key } = defined.keys.form;
+    const keyFields = key === undefined ? {} : { keyFields: [key].flat() };
+    const info = { isDefined: true, keyEncoding, valueEncoding, indexes, ...keyFields };
     return new CollectionTable(store, flags, info, defined);
   }
 
@@ -212,6 +214,17 @@ export class CollectionTable implements Table {
     throw new NokvError('NOKV_INVALID', `Cannot use the key ${text}: the stored keys have another type`, {
       hint: `Write ${stored} for a key of their type. "nokv put" stores a key of any type`,
     });
+  }
+
+  /**
+   * Returns the id that the fields of a new row give, or undefined if the collection has no key from fields. `content`
+   * is the value as the user has written it. @throws NokvError NOKV_INVALID
+   */
+  derivedId(content: Uint8Array): Uint8Array | undefined {
+    const keys = this.#defined?.keys;
+    if (keys?.ownKey === undefined) return undefined;
+    const row = keys.format.valueFrom(this.view.storedValue(content, Buffer.from('(new)')), undefined);
+    return this.idOf({ key: keys.format.pooledKeyOf(keys.ownKey.of(row)) });
   }
 
   /** Returns the id of a key that is written as on the command line. @throws NokvError NOKV_INVALID */

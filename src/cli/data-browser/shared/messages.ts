@@ -94,6 +94,8 @@ export interface PlaceInfo {
   readonly keyEncoding: EncodingName;
   readonly valueEncoding: EncodingName;
   readonly indexes: readonly IndexSummary[];
+  /** The fields from which a new row gets its key, if the definition names them. */
+  readonly keyFields?: readonly string[];
 }
 
 /** One line of the response to a request for rows. The first line has `info`, and the last has `end` or `problem`. */
@@ -158,7 +160,7 @@ export interface Preview extends RowDetail {
 /** A change of one row. Its place names both encodings. */
 export interface Edit {
   readonly place: Place;
-  /** The row that the user has seen, or the key and the expiry time of a new row. */
+  /** The row that the user has seen, or the key and the expiry time of a new row. An empty key is derived. */
   readonly row:
     | { readonly id: string; readonly revision: string }
     | { readonly key: string; readonly expiresAt?: number | undefined };

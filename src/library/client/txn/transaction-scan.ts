@@ -4,6 +4,7 @@
  * covered for the read set.
  */
 
+import { arrayOf } from '../../../base/rows/scan-helpers.js';
 import { checkNumeric } from '../../../base/arguments/early-checks.js';
 import type { Key } from '../../../base/arguments/types.js';
 import { assert } from '../../../base/assert.js';
@@ -230,6 +231,10 @@ export class TransactionScan implements AsyncIterable<Row> {
       throw error;
     }
     return rows;
+  }
+
+  toArray(): Promise<Row[]> {
+    return arrayOf(this);
   }
 
   async *[Symbol.asyncIterator](): AsyncIterator<Row, void, void> {

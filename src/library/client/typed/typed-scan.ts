@@ -1,5 +1,6 @@
 /** A scan that decodes the rows of a cluster scan or a transaction scan. */
 
+import { arrayOf } from '../../../base/rows/scan-helpers.js';
 import type { Given } from '../../encoding/encoding.js';
 import type { RowFormat } from '../../encoding/row-format.js';
 import type { Page } from '../../queries/page-types.js';
@@ -42,6 +43,10 @@ export class DecodingScan<K, V> implements TypedScan<K, V> {
 
   seek(key: Given<K>): void {
     this.#scan.seek(this.#format.keyOf(key));
+  }
+
+  toArray(): Promise<TypedRow<K, V>[]> {
+    return arrayOf(this);
   }
 
   async *[Symbol.asyncIterator](): AsyncIterator<TypedRow<K, V>, void, void> {

@@ -20,6 +20,7 @@ import { AMPLE_MEMORY } from '../../../base/memory-size.js';
 import type { CollectionKeys } from '../collection-keys.js';
 import type { ByteRange, IndexHost } from '../host.js';
 import type { PendingWrites } from '../open-collections.js';
+import { isSameKey } from '../format/row-key.js';
 import { IndexedRowWriter } from '../write/row-writer.js';
 import type { MixedBatch, Write } from '../write/writes.js';
 import { BatchGroup } from './batch-group.js';
@@ -220,14 +221,11 @@ export class CollectionWriteQueue implements PendingWrites {
 }
 
 /**
- * Handles differ in their encodings only if the collection was deleted and defined again. The older handle must then
+ * Handles differ in their encodings or keys only if the collection was deleted and defined again. The older handle must then
  * fail alone.
  */
 function canShare({ keys: a }: Call, { keys: b }: Call): boolean {
-  return (
-    a === b ||
-    (a.encodings.keyEncoding === b.encodings.keyEncoding && a.encodings.valueEncoding === b.encodings.valueEncoding)
-  );
+  return a === b || (a.description === b.description && isSameKey(a.form.key, b.form.key));
 }
 
 /**

@@ -1,5 +1,6 @@
 /** A scan in a cluster transaction that can open only after the earlier writes of the transaction have been applied. */
 
+import { arrayOf } from '../../../base/rows/scan-helpers.js';
 import type { RowScan } from '../host.js';
 
 export class DeferredScan<R> implements RowScan<R> {
@@ -32,6 +33,10 @@ export class DeferredScan<R> implements RowScan<R> {
         return scan;
       }),
     );
+  }
+
+  toArray(): Promise<R[]> {
+    return arrayOf(this);
   }
 
   async *[Symbol.asyncIterator](): AsyncIterator<R, void, void> {

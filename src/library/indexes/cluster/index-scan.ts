@@ -6,6 +6,7 @@
  * does the same.
  */
 
+import { arrayOf } from '../../../base/rows/scan-helpers.js';
 import { checkNumeric } from '../../../base/arguments/early-checks.js';
 import type { Awaitable } from '../../../base/awaitable.js';
 import { ChangedError, ConflictError } from '../../../base/errors.js';
@@ -99,6 +100,10 @@ export class ClusterIndexScan implements AsyncIterable<IndexRow> {
     for (const [i, entry] of this.#unread.splice(0).entries()) {
       this.#read.push(() => source.rowOf(entry, keys[i] as Uint8Array, values[i]));
     }
+  }
+
+  toArray(): Promise<IndexRow[]> {
+    return arrayOf(this);
   }
 
   async *[Symbol.asyncIterator](): AsyncIterator<IndexRow, void, void> {

@@ -3,6 +3,7 @@
  * of a cluster.
  */
 
+import { addIteratorHelpers } from '../../../base/rows/scan-helpers.js';
 import { checkNumeric } from '../../../base/arguments/early-checks.js';
 import { andThen, type Awaitable } from '../../../base/awaitable.js';
 import type { Core } from '../../../engine/core/core.js';
@@ -31,6 +32,10 @@ export class EmbeddedIndexScan implements Iterable<IndexRow>, AsyncIterable<Inde
    * range.
    */
   #failure: { readonly error: unknown } | undefined;
+
+  static {
+    addIteratorHelpers(this);
+  }
 
   /** The scan closes `snapshot` when it ends. */
   constructor(core: Core, source: EntryScan, reads: PinnedReads, limit: number, snapshot?: { close(): void }) {

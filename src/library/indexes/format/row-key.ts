@@ -151,6 +151,15 @@ export function mustHoldKey(collection: string, { keyEncoding, key }: RowForm): 
   });
 }
 
+/** Returns the error for a handle whose key is not the stored one. */
+export function otherKey(collection: string, stored: RowForm['key']): NokvError {
+  const reason = `it is defined ${stored === undefined ? 'without a key' : `with the key ${shownKeyFields(stored)}`}`;
+  return new NokvError('NOKV_INVALID', `Cannot use collection "${collection}": ${reason}`, {
+    details: { collection, option: 'key' },
+    hint: 'Call define with the stored key, or without the option key. Another key needs a higher version',
+  });
+}
+
 export const isSameKey = (a: RowForm['key'], b: RowForm['key']): boolean => JSON.stringify(a) === JSON.stringify(b);
 
 export const shownKeyFields = (key: KeyFields): string => JSON.stringify(key).replaceAll('","', '", "');

@@ -79,10 +79,15 @@ export async function ensureIndex(keys: CollectionKeys, shape: IndexShape, optio
 function declaredIn(keys: CollectionKeys, indexes: readonly StoredIndex[], shape: IndexShape): StoredIndex | undefined {
   const stored = indexes.find(({ name }) => name === shape.name);
   if (stored === undefined || isSameShape(stored, shape)) return stored;
+  throw otherShape(keys, stored);
+}
+
+/** Returns the error for a declaration that differs from the stored index of its name. */
+export function otherShape(keys: CollectionKeys, stored: StoredIndex): NokvError {
   const { name, fields, unique } = stored;
   const { ignoreCase, ...others } = kindOf(stored);
   const kind = { ...others, ...(ignoreCase && { ignoreCase: ignoreCase.join(', ') }) };
-  throw new NokvError('NOKV_INVALID', `Cannot declare index "${name}": it exists with other options`, {
+  return new NokvError('NOKV_INVALID', `Cannot declare index "${name}": it exists with other options`, {
     details: { collection: keys.name, index: name, fields: fields.join(', '), unique, ...kind },
     hint: 'Give the new index another name, and drop the old one when no program declares it',
   });

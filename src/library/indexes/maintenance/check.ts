@@ -34,10 +34,13 @@ export async function check(keys: CollectionKeys, options: StepOptions): Promise
       stored.filter((one) => one.isReadable || !isBackfilling(one)).map((one) => [one, { expected: 0, matched: 0 }]),
     );
     const plan = { at, extraBytes: entryBytesIn(keys, [...tallies.keys()]) };
+    const { key } = keys.maintainedOf(bytes);
     let rows = 0;
+    let misplacedRows = 0;
     for await (const step of stepsOf(host, { prefix: keys.format.prefix }, options, plan)) {
       const values = step.map(({ value }) => indexedValue(keys, value));
       for (const [index, tally] of tallies) await addToTally(tally, keys, index, step, values, at);
+      if (key !== undefined) misplacedRows += step.filter((row, i) => key.refusalOf(row.key, values[i])).length;
       rows += step.length;
       options.onProgress?.({ rows });
     }
@@ -57,7 +60,8 @@ export async function check(keys: CollectionKeys, options: StepOptions): Promise
       indexes.push({ name, state, entries, missing: expected - matched, extra: entries - matched });
     }
     const strayRows = await count(keys.plainPrefix);
-    return { isConsistent: strayRows === 0 && indexes.every(isSound), rows, strayRows, indexes };
+    const isConsistent = strayRows + misplacedRows === 0 && indexes.every(isSound);
+    return { isConsistent, rows, strayRows, ...(key && { misplacedRows }), indexes };
   } finally {
     snapshot.close();
   }

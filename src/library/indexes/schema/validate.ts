@@ -44,7 +44,7 @@ export function validate(schema: StandardSchema, value: unknown): SchemaResult {
 export const pathOf = ({ path }: SchemaIssue): Path =>
   Array.from(path ?? [], (step) => (typeof step === 'object' ? step.key : step));
 
-/** Returns the error of a refused write. Its message has only the first issue. */
+/** Returns the error of a refused write. Its message has only the first issue. An `insert` has no `key` yet. */
 export function invalidRow(
   layout: CollectionLayout,
   key: unknown,
@@ -55,7 +55,8 @@ export function invalidRow(
     .slice(0, SCHEMA_ISSUES_MAX)
     .map((issue) => ({ path: dottedPath(pathOf(issue)), message: issue.message }));
   const { path: field, message } = issues[0] ?? { path: '', message: 'the schema refuses it' };
-  const row = { collection: layout.name, key: keyDetail(layout, layout.format.pooledKeyOf(key)) };
+  const shown = key === undefined ? '' : keyDetail(layout, layout.format.pooledKeyOf(key));
+  const row = { collection: layout.name, key: shown };
   const what = field === '' ? 'the row' : `field "${field}"`;
   return new SchemaError('NOKV_INVALID', `Cannot write ${what} to collection "${row.collection}": ${message}`, {
     details: { field, issues, ...row } as unknown as Details,

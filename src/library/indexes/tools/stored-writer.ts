@@ -9,8 +9,9 @@
 import { hasCode, type NokvError } from '../../../base/errors.js';
 import { MIB } from '../../../base/limits.js';
 import { mayBeTooLarge } from '../cluster/collection-write-queue.js';
-import { type CollectionKeys, idOf } from '../collection-keys.js';
+import { CollectionKeys, idOf } from '../collection-keys.js';
 import { encodeDefinition, withStaleIndexes } from '../format/definition.js';
+import { indexedValue } from '../format/entries.js';
 import type { ByteTransaction } from '../host.js';
 import { IndexedRowWriter } from '../write/row-writer.js';
 import { fixedExpiry, plainWrite, type Write } from '../write/writes.js';
@@ -32,7 +33,7 @@ export interface StoredChange {
 }
 
 /**
- * An error says why an index has refused the row. `changed` means that the row has failed the test of `areUnchanged`.
+ * An error says why an index or the key of the definition has refused the row. `changed` means that the row has failed the test of `areUnchanged`.
  */
 export type Outcome = 'written' | 'changed' | Error;
 
@@ -108,11 +109,16 @@ export class StoredWriter<C extends StoredChange> {
       if (definition !== undefined && isMarked) {
         transaction.put(keys.definitionKey, encodeDefinition(withStaleIndexes(definition)));
       }
-      for (const { key, value, expiresAt } of groups.flat()) {
+      // The collection may have been defined since this writer was created, so `keys` may lack the encodings.
+      const layout = definition?.key === undefined ? undefined : new CollectionKeys(keys.host, keys.name, definition);
+      return groups.map(([change]) => {
+        if (change === undefined) return undefined;
+        const { key, value, expiresAt } = change;
+        const refusal = value && layout?.ownKey?.refusalOf(key, indexedValue(layout, value));
         if (value === undefined) transaction.del(key);
-        else transaction.put(key, value, fixedExpiry(expiresAt));
-      }
-      return [];
+        else if (refusal === undefined) transaction.put(key, value, fixedExpiry(expiresAt));
+        return refusal;
+      });
     };
     for (const step of stepsOfGroups(changes.map((change) => [change]))) {
       await this.#commit(step, apply, onEnd);

@@ -12,8 +12,9 @@ import type { CollectionKeys } from '../collection-keys.js';
 import { copied } from '../copied-argument.js';
 import type { DecodedReads, RunOptions } from '../host.js';
 import { afterEarlierWrites } from '../write/collection-writes.js';
+import { insertOf } from '../write/insert.js';
 import { modifiedRow } from '../write/modify.js';
-import { DELETED, rangeWriteOf, WRITE_NAMES, writeOf } from '../write/writes.js';
+import { DELETED, rangeWriteOf, type Write, WRITE_NAMES, writeOf } from '../write/writes.js';
 import { Scope } from './scope.js';
 
 /** What a transaction needs of a defined collection. */
@@ -22,6 +23,8 @@ export interface DefinedPlace {
   readonly keys: CollectionKeys;
   /** The rows as a plain collection, for reading. */
   readonly rows: object;
+  /** The class of the views of transactions, which has a property for each declared index. */
+  readonly View: typeof DefinedTransactionView;
 }
 
 type Body<T> = (transaction: DefinedTransactionView) => T;
@@ -42,7 +45,7 @@ export function transact<T>(
       const scope = Scope.of(keys.host, transaction);
       scope.clearingAtCall = clearing;
       // The reads that the function has not awaited end before the commit begins.
-      return Promise.resolve(fn(new DefinedTransactionView(scope, place))).then((value) =>
+      return Promise.resolve(fn(new place.View(scope, place))).then((value) =>
         transaction.isOpen ? andThen(scope.flush(), () => value) : value,
       );
     }, options),
@@ -138,8 +141,17 @@ export class DefinedTransactionView {
   }
 
   put(key: unknown, value: unknown, options?: PutOptions): void {
+    this.#put(writeOf(this.#keys, key, value, options, WRITE_NAMES.transactionPut));
+  }
+
+  insert(given: unknown, options: PutOptions = {}): unknown {
+    const { write, row } = insertOf(this.#keys, given, options, WRITE_NAMES.transactionInsert);
+    this.#put(write);
+    return row;
+  }
+
+  #put(write: Write): void {
     const keys = this.#keys;
-    const write = writeOf(keys, key, value, options, WRITE_NAMES.transactionPut);
     const ttlMs = write.expiry?.ttlMs;
     if (ttlMs === undefined || !keys.host.isEmbedded) return this.#scope.write(keys, write);
     // In an embedded transaction, a TTL starts at the put.

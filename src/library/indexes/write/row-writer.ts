@@ -15,7 +15,7 @@ import { compareArrays } from '../../../base/bytes/bytes.js';
 import { pooledCopy } from '../../../base/bytes/pooled-bytes.js';
 import { unmetCondition } from '../../../engine/shown-key.js';
 import { UsedFormats } from '../../encoding/conflict-key.js';
-import { type CollectionLayout, idOf, type LiveIndex } from '../collection-keys.js';
+import { type CollectionLayout, idOf, type LiveIndex, type Maintained } from '../collection-keys.js';
 import {
   addEntries,
   duplicate,
@@ -48,7 +48,7 @@ export interface ReadAhead {
 }
 
 type Calls = readonly (readonly Write[])[];
-/** The changes of a call, or the error for a row that cannot be indexed. */
+/** The changes of a call, or the error for a row that cannot be indexed or contradicts its key. */
 type Plan = Change[] | Error;
 /** The stored keys of claims, by `Entry.claim`. */
 type Claims = Map<string, Uint8Array>;
@@ -64,7 +64,7 @@ export class IndexedRowWriter {
   readonly #keys: CollectionLayout;
   readonly #transaction: RowAccess;
   /** Undefined until the definition has been read. */
-  #indexes: readonly LiveIndex[] | undefined;
+  #indexes: Maintained | undefined;
   readonly #rows = new Map<string, RowState>();
   /** Maps a claim to the id of the row that holds it, or to undefined if it is free. */
   readonly #claimants = new Map<string, string | undefined>();
@@ -82,7 +82,7 @@ export class IndexedRowWriter {
    * A caller that has already read the definition in this transaction passes its `indexes`, which saves reading it
    * again.
    */
-  constructor(keys: CollectionLayout, transaction: RowAccess, indexes?: readonly LiveIndex[]) {
+  constructor(keys: CollectionLayout, transaction: RowAccess, indexes?: Maintained) {
     this.#keys = keys;
     this.#transaction = transaction;
     this.#indexes = indexes;
@@ -160,7 +160,7 @@ export class IndexedRowWriter {
     if (indexes.some(hasEach)) (this.#load ??= new ArrayLoad(this.#keys.name)).restart();
   }
 
-  #planAll(indexes: readonly LiveIndex[], calls: Calls, claims: Claims): Plan[] {
+  #planAll(indexes: Maintained, calls: Calls, claims: Claims): Plan[] {
     const plans: Plan[] = [];
     for (const writes of calls) plans.push(this.#plan(indexes, writes, claims));
     return plans;
@@ -210,7 +210,7 @@ export class IndexedRowWriter {
   }
 
   /** Computes the entries of the last write of each row in a call, and adds their unknown claims to `claims`. */
-  #plan(indexes: readonly LiveIndex[], writes: readonly Write[], claims: Claims): Plan {
+  #plan(indexes: Maintained, writes: readonly Write[], claims: Claims): Plan {
     const keys = this.#keys;
     const last = writes.length === 1 ? writes : lastWrites(writes);
     const changes = new Array<Change>(last.length);
@@ -218,9 +218,11 @@ export class IndexedRowWriter {
       const write = last[at] as Write;
       const entries: Entry[] = [];
       changes[at] = { write, entries };
-      if (write.value === undefined || indexes.length === 0) continue;
+      if (write.value === undefined || (indexes.length === 0 && indexes.key === undefined)) continue;
       // The entries come from the encoded value, because the encoding may change a field, as JSON does with a date.
       const value = indexedValue(keys, write.value);
+      const refusal = indexes.key?.refusalOf(write.key, value);
+      if (refusal !== undefined) return refusal;
       for (const index of indexes) {
         const fault = addEntries(entries, index, write.key, value);
         if (fault !== undefined) return unindexable(keys, index, write.key, value, fault);

@@ -43,17 +43,19 @@ const [EXPIRY, CONDITIONS] = ['ttlMs expiresAt keepExpiry', 'ifAbsent ifValue if
 export const WRITE_NAMES = {
   put: namesOf(`durability ${EXPIRY} ${CONDITIONS}`),
   del: namesOf(`durability ${CONDITIONS}`),
+  insert: namesOf('durability ttlMs expiresAt'),
   batchPut: namesOf(`type key value ${EXPIRY} ${CONDITIONS}`),
   batchDel: namesOf(`type key ${CONDITIONS}`),
   batchRange: namesOf('type start end'),
   transactionPut: namesOf(EXPIRY),
+  transactionInsert: namesOf('ttlMs expiresAt'),
   transactionDel: new Set<string>(),
 };
 
 /** Stands for the value of a delete. A put may store `undefined` under `object` and `msgpack`. */
 export const DELETED = Symbol('deleted');
 
-/** A value that `modify` has already passed through the handle's schema and encoded. The write owns the bytes. */
+/** A value that `modify` or `insert` has already passed through the handle's schema and encoded. The write owns the bytes. */
 export class EncodedValue {
   readonly bytes: Buffer;
 

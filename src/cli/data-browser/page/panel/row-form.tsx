@@ -71,7 +71,7 @@ export function RowForm({ place, chosen, info, intent, onCancel, ...events }: Fo
             Both have changed it, and only your version remains.
           </Notice>
         )}
-        {!isDelete && <Fields session={session} isHidden={isReview} onCancel={onCancel} />}
+        {!isDelete && <Fields session={session} info={info} isHidden={isReview} onCancel={onCancel} />}
         {isReview && current === undefined && <Review {...{ session, info, isDelete, isUnchanged }} />}
       </div>
       <footer>
@@ -92,17 +92,20 @@ export function RowForm({ place, chosen, info, intent, onCancel, ...events }: Fo
 /** The editor stays mounted during the review, so that it keeps its cursor and its undo history. */
 function Fields(props: {
   readonly session: EditSession;
+  readonly info: PlaceInfo;
   readonly isHidden: boolean;
   readonly onCancel: () => void;
 }): JSX.Element {
   const { base, key, form, text, expiry, replacements, isBusy, set } = props.session;
   const keptExpiry = editableExpiry((base ?? props.session).expiresAt);
   const keyInput = useRef<HTMLInputElement>(null);
-  const wantsKey = base === undefined && key === '';
+  const { keyFields } = props.info;
+  const wantsKey = base === undefined && key === '' && keyFields === undefined;
   useLayoutEffect(() => (wantsKey ? keyInput.current?.focus() : undefined), []);
   return (
     <div class="fields" hidden={props.isHidden}>
-      {base === undefined && (
+      {base === undefined && keyFields !== undefined && <p class="soft">The key comes from {keyFields.join(', ')}.</p>}
+      {base === undefined && keyFields === undefined && (
         <label>
           Key
           <input

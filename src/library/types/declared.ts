@@ -1,0 +1,52 @@
+/** The types that `define` infers from its options `key` and `indexes`. This file has only types. */
+
+import type { ArrayPath, FieldPath, FieldValues, IndexOptions, IndexValue, SparseValues } from '../indexes/types.js';
+
+type OneOrMore<T> = readonly [T, ...T[]];
+type ValueAt<V, P> = FieldValues<V, [P]>[0];
+
+/** The paths among `P` that every row has. The compiler cannot tell that for a field of an unknown type. */
+type Present<V, P> = P extends unknown
+  ? IndexValue extends ValueAt<V, P>
+    ? P
+    : null extends ValueAt<V, P>
+      ? never
+      : P
+  : never;
+
+/** The paths of the fields that can be part of a key. `FieldPath` explains the tuple. */
+type KeyPath<V> = (V extends unknown ? [Present<V, FieldPath<V>>] : never)[0];
+
+/** The option `key` for rows of the type `V`: one field, or the fields of a tuple. No row may lack any of them. */
+export type KeyOption<V> = KeyPath<V> | OneOrMore<KeyPath<V>>;
+
+/** The type of the keys that the option `key` gives if it has the type `F`. Without the option, it is `Otherwise`. */
+export type KeyFrom<V, F, Otherwise> = F extends readonly unknown[]
+  ? { -readonly [I in keyof F]: Exclude<ValueAt<V, F[I]>, null> }
+  : F extends string
+    ? Exclude<ValueAt<V, F>, null>
+    : Otherwise;
+
+/** One index in the option `indexes`: the list of its fields, or its options. */
+export type IndexDeclaration<V> =
+  | OneOrMore<FieldPath<V>>
+  | Omit<IndexOptions<OneOrMore<FieldPath<V> | ArrayPath<V>>>, 'signal' | 'onProgress'>;
+
+/** The option `indexes` for rows of the type `V`. The name of this type explains a refused name in a message. */
+export interface IndexesWhoseNamesBeginWithBy<V> {
+  readonly [name: `by${string}`]: IndexDeclaration<V>;
+}
+
+/** Refuses the names in `X` that do not begin with `by`. An inferred type gets no check for excess properties. */
+export type OnlyBy<X> = { readonly [N in Exclude<keyof X, `by${string}`>]: never };
+
+/** For each index that `X` declares, the tuple of the values by which it finds rows. */
+export type DeclaredValues<V, X> = {
+  readonly [N in keyof X]: X[N] extends readonly unknown[]
+    ? FieldValues<V, X[N]>
+    : X[N] extends { readonly fields: infer F extends readonly unknown[] }
+      ? X[N] extends { readonly sparse: true }
+        ? SparseValues<V, F>
+        : FieldValues<V, F>
+      : never;
+};
