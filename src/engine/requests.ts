@@ -33,11 +33,11 @@ import type { Snapshot } from './read-state/snapshot.js';
 /** The options of `getEntry`, `getMany`, `has` and the asynchronous reads. */
 export interface ReadOptions {
   /** Reads from this snapshot. Default: the current state. */
-  readonly snapshot?: Snapshot;
+  readonly snapshot?: Snapshot | undefined;
   /** Ignores the rows whose custom version is higher than this one. Default: no limit. */
-  readonly version?: number;
+  readonly version?: number | undefined;
   /** The column family. Default: `default`. */
-  readonly columnFamily?: FamilyName;
+  readonly columnFamily?: FamilyName | undefined;
 }
 
 /** The options of `get`. */
@@ -47,31 +47,31 @@ export interface GetOptions extends ReadOptions {
    * this option overwrites them, so copy what you keep, also across an `await`. The encodings `utf8` and `json` do not
    * need it, and it has no effect on a cluster. Default: false.
    */
-  readonly reuse?: boolean;
+  readonly reuse?: boolean | undefined;
 }
 
 export interface ScanOptions extends ReadOptions {
   /** Only keys that are greater than or equal to this one. */
-  readonly gte?: Key;
+  readonly gte?: Key | undefined;
   /** Only keys that are greater than this one. */
-  readonly gt?: Key;
+  readonly gt?: Key | undefined;
   /** Only keys that are less than or equal to this one. */
-  readonly lte?: Key;
+  readonly lte?: Key | undefined;
   /** Only keys that are less than this one. */
-  readonly lt?: Key;
+  readonly lt?: Key | undefined;
   /** Only keys that start with this prefix. With the encoding `ordered`, an array matches whole leading elements. */
-  readonly prefix?: Key;
+  readonly prefix?: Key | undefined;
   /** Scans in descending key order. Default: false. */
-  readonly reverse?: boolean;
+  readonly reverse?: boolean | undefined;
   /** The maximum number of rows. Default: no limit. */
-  readonly limit?: number;
+  readonly limit?: number | undefined;
   /** Skips the values. Each row then has an empty value, or undefined if values have an encoding. Default: false. */
-  readonly keysOnly?: boolean;
+  readonly keysOnly?: boolean | undefined;
   /**
    * Returns the bytes of values in reused memory, which is faster. Later rows overwrite them, so copy what you keep.
    * Keys, decoded values and the rows of `take` stay valid. It has no effect on a cluster. Default: false.
    */
-  readonly reuse?: boolean;
+  readonly reuse?: boolean | undefined;
 }
 
 /** Which rows of one column family, in which order, and how many. */

@@ -10,10 +10,10 @@ export function optionsWithoutUndefined(
   entries: readonly string[],
   compilerOptions: ts.CompilerOptions,
   isOwn: (file: string) => boolean,
-): ts.Declaration[] {
+): ts.Node[] {
   const program = ts.createProgram(entries, { ...compilerOptions, strict: true, exactOptionalPropertyTypes: true });
   const checker = program.getTypeChecker();
-  const found = new Set<ts.Declaration>();
+  const found = new Set<ts.Node>();
   const seen = { input: new Set<ts.Node>(), output: new Set<ts.Node>() };
   type Side = keyof typeof seen;
 
@@ -34,17 +34,22 @@ export function optionsWithoutUndefined(
   function visit(node: ts.Node, side: Side): void {
     if (seen[side].has(node) || ts.isBlock(node) || isPrivate(node)) return;
     seen[side].add(node);
-    const isHandle = ts.isClassLike(node) || (ts.isInterfaceDeclaration(node) && node.members.some(ts.isMethodSignature));
+    const isHandle =
+      ts.isClassLike(node) || (ts.isInterfaceDeclaration(node) && node.members.some(ts.isMethodSignature));
     if (side === 'input' && isHandle) return;
-    if (ts.isParameter(node)) return node.type && visit(node.type, side === 'input' ? 'output' : 'input');
+    // The API passes the arguments of a callback.
+    if (ts.isParameter(node))
+      return node.type && visit(node.type, ts.isFunctionTypeNode(node.parent) ? 'output' : 'input');
     if (ts.isTypeReferenceNode(node)) follow(checker.getSymbolAtLocation(node.typeName), side);
     if (ts.isExpressionWithTypeArguments(node)) follow(checker.getSymbolAtLocation(node.expression), side);
-    const isOptional = (ts.isPropertySignature(node) || ts.isMappedTypeNode(node)) && node.questionToken !== undefined;
+    const isOptional =
+      (ts.isPropertySignature(node) || ts.isMappedTypeNode(node)) &&
+      node.questionToken?.kind === ts.SyntaxKind.QuestionToken;
     if (side === 'input' && isOptional && !takesUndefined(node.type)) found.add(node);
     if (side === 'input' && ts.isTypeReferenceNode(node) && node.typeName.getText() === 'Partial') {
       for (const property of checker.getTypeFromTypeNode(node).getProperties()) {
         const [declaration] = property.declarations ?? [];
-        if (declaration && ts.isPropertySignature(declaration) && !takesUndefined(declaration.type)) found.add(node as never);
+        if (declaration && ts.isPropertySignature(declaration) && !takesUndefined(declaration.type)) found.add(node);
       }
     }
     ts.forEachChild(node, (child) => visit(child, side));

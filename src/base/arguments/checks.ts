@@ -112,7 +112,10 @@ export function checkVersion(version: number | undefined): number | undefined {
   return version;
 }
 
-export function expiryOf(options: { readonly ttlMs?: number; readonly expiresAt?: number }, nowMs: number): number {
+export function expiryOf(
+  options: { readonly ttlMs?: number | undefined; readonly expiresAt?: number | undefined },
+  nowMs: number,
+): number {
   const { ttlMs, expiresAt } = options;
   if (ttlMs !== undefined && expiresAt !== undefined) {
     throw rangeError('Cannot put: give either ttlMs or expiresAt');
@@ -176,7 +179,7 @@ export function rejectedWith(error: unknown): Promise<never> {
 }
 
 /** @throws RangeError */
-export function scanLimitOf(options: { readonly limit?: number }): number {
+export function scanLimitOf(options: { readonly limit?: number | undefined }): number {
   const limit = options.limit ?? Number.POSITIVE_INFINITY;
   if (!isLimit(limit)) throw rangeError('Cannot scan: limit must be an integer from 0');
   return limit;

@@ -54,7 +54,10 @@ const FAMILIES: Readonly<Record<FamilyName, number>> = {
   ...Object.fromEntries([...LOCKS_FAMILIES].map(([family, name]) => [name, locksOf(family)])),
 };
 /** Returns the family byte for `options.columnFamily`. If `names` is given, also validates the option names. */
-export function familyOf(options: { readonly columnFamily?: FamilyName }, names?: ReadonlySet<string>): number {
+export function familyOf(
+  options: { readonly columnFamily?: FamilyName | undefined },
+  names?: ReadonlySet<string>,
+): number {
   if (names !== undefined) checkNames(options, names);
   const name = options.columnFamily;
   if (name === undefined) return FAMILY_DEFAULT;

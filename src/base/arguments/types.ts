@@ -25,7 +25,7 @@ export interface WriteOptions {
    * A cluster ignores this option, because it syncs every write. In an embedded database, `os` survives a crash of the
    * process, and `disk` also a power loss. Default: the `durability` of `open`, which is `disk` unless set.
    */
-  readonly durability?: Durability;
+  readonly durability?: Durability | undefined;
 }
 
 /**
@@ -34,7 +34,7 @@ export interface WriteOptions {
  */
 export interface WriteConditions {
   /** If true, writes only if the key does not exist. */
-  readonly ifAbsent?: boolean;
+  readonly ifAbsent?: boolean | undefined;
   /**
    * Writes only if the key has this value. An explicit `undefined` requires an absent key, so the result of `get` can
    * be passed as it is.
@@ -78,28 +78,28 @@ export type AtomicInput<K = Key> = {
 /** The options of `put`. */
 export interface PutOptions extends WriteOptions, WriteConditions {
   /** The key expires after this many milliseconds, a positive integer. Default: it does not expire. */
-  readonly ttlMs?: number;
+  readonly ttlMs?: number | undefined;
   /**
    * The key expires at this time, in milliseconds since 1970. As in `getEntry`, 0 means that it does not expire. Give
    * either this or `ttlMs`. A time in seconds is refused.
    */
-  readonly expiresAt?: number;
+  readonly expiresAt?: number | undefined;
   /** If true, an existing key keeps its expiry. `ttlMs` or `expiresAt` then applies only if the key is absent. */
-  readonly keepExpiry?: boolean;
+  readonly keepExpiry?: boolean | undefined;
   /**
    * A custom version for this write, from 1 to 2^53 - 1 (docs/guides/transactions.md). Default: the sequence number of
    * the write.
    */
-  readonly version?: number;
+  readonly version?: number | undefined;
   /** The column family. Default: `default`. */
-  readonly columnFamily?: FamilyName;
+  readonly columnFamily?: FamilyName | undefined;
 }
 
 export interface DeleteOptions extends WriteOptions, WriteConditions {
   /** A custom version for this delete, from 1 to 2^53 - 1. Default: the sequence number of the write. */
-  readonly version?: number;
+  readonly version?: number | undefined;
   /** The column family. Default: `default`. */
-  readonly columnFamily?: FamilyName;
+  readonly columnFamily?: FamilyName | undefined;
 }
 
 /**
@@ -113,24 +113,24 @@ export type BatchInput =
       readonly type: 'put';
       readonly key: Key;
       readonly value: Value;
-      readonly ttlMs?: number;
-      readonly expiresAt?: number;
-      readonly keepExpiry?: boolean;
-      readonly version?: number;
-      readonly columnFamily?: FamilyName;
+      readonly ttlMs?: number | undefined;
+      readonly expiresAt?: number | undefined;
+      readonly keepExpiry?: boolean | undefined;
+      readonly version?: number | undefined;
+      readonly columnFamily?: FamilyName | undefined;
     } & WriteConditions)
   | ({
       readonly type: 'del';
       readonly key: Key;
-      readonly version?: number;
-      readonly columnFamily?: FamilyName;
+      readonly version?: number | undefined;
+      readonly columnFamily?: FamilyName | undefined;
     } & WriteConditions)
   | {
       readonly type: 'deleteRange';
       readonly start: Key;
       readonly end: Key;
-      readonly version?: number;
-      readonly columnFamily?: FamilyName;
+      readonly version?: number | undefined;
+      readonly columnFamily?: FamilyName | undefined;
     }
   | AtomicInput;
 
@@ -138,3 +138,6 @@ export type BatchInput =
 export type Key = Uint8Array | string;
 /** A value. A string stands for its UTF-8 bytes. */
 export type Value = Uint8Array | string;
+
+/** The options `O` with all their defaults. Unlike `Required`, it also removes an explicit `undefined`. */
+export type Resolved<O> = { [Name in keyof O]-?: Exclude<O[Name], undefined> };

@@ -81,24 +81,24 @@ export type Change<K = Uint8Array, V = Uint8Array> =
  */
 export interface WatchOptions<Key = Uint8Array | string, Family = string> {
   /** Only keys that start with this prefix. With the encoding `ordered`, an array matches whole leading elements. */
-  readonly prefix?: Key;
+  readonly prefix?: Key | undefined;
   /** Only keys that are greater than or equal to this one. */
-  readonly gte?: Key;
+  readonly gte?: Key | undefined;
   /** Only keys that are greater than this one. */
-  readonly gt?: Key;
+  readonly gt?: Key | undefined;
   /** Only keys that are less than or equal to this one. */
-  readonly lte?: Key;
+  readonly lte?: Key | undefined;
   /** Only keys that are less than this one. */
-  readonly lt?: Key;
+  readonly lt?: Key | undefined;
   /** The column family. Default: `default`. */
-  readonly columnFamily?: Family;
+  readonly columnFamily?: Family | undefined;
   /**
    * Delivers every change after this token, without gaps. The token is that of a change or of an earlier watch.
    * Default: the watch delivers every write that begins after the call.
    */
-  readonly after?: string;
+  readonly after?: string | undefined;
   /** Aborts the watch. The loop then throws the signal's reason. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
 
 /**

@@ -51,7 +51,9 @@ export default class IndexCheckCommand extends InspectingCommand<typeof IndexChe
     await this.output.flush();
     for (const { collection, stray_rows: strays, misplaced_rows: misplaced = 0 } of collections) {
       if (misplaced > 0) {
-        this.caution(`${formatPath(collection)} has ${formatCountOf(misplaced, 'row')} whose fields contradict the key`);
+        this.caution(
+          `${formatPath(collection)} has ${formatCountOf(misplaced, 'row')} whose fields contradict the key`,
+        );
       }
       if (strays > 0) this.caution(strayText(collection, strays));
     }

@@ -109,9 +109,9 @@ function judge(
 /** The options of `Db.collectValueLog`. */
 export interface CollectOptions {
   /** Share of garbage from which on a segment is collected; default: the option valueLogGcRatio. */
-  readonly ratio?: number;
+  readonly ratio?: number | undefined;
   /** Reports what would be collected, without changing anything. */
-  readonly dryRun?: boolean;
+  readonly dryRun?: boolean | undefined;
 }
 
 /** @throws NokvError NOKV_INVALID */

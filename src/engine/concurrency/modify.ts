@@ -15,20 +15,20 @@ import { type Modifier, resultOf } from './modify-function.js';
 /** The options of `modify` in a transaction. */
 export interface TxnModifyOptions {
   /** The row expires after this many milliseconds. Default: the row keeps its expiry time. */
-  readonly ttlMs?: number;
+  readonly ttlMs?: number | undefined;
   /** The row expires at this wall time, in milliseconds since 1970, or never if it is 0. It excludes `ttlMs`. */
-  readonly expiresAt?: number;
+  readonly expiresAt?: number | undefined;
 }
 
 /** The options of `modify`. */
 export interface ModifyOptions extends TxnModifyOptions, WriteOptions {
   /** How often `fn` runs again after a conflict, from 0 to 1000. Default: 10. */
-  readonly retries?: number;
+  readonly retries?: number | undefined;
   /**
    * The call fails if one attempt takes longer than this many milliseconds. 0 means no limit. Default: as in
    * `transaction`.
    */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
 }
 
 /** The options with which `modify` puts the new value. */

@@ -20,9 +20,9 @@ export interface IngestOptions {
    * Moves the files instead of copying them: they are hard-linked if possible, and the sources are removed at the end.
    * Of a symbolic link, only the link is removed. Default false.
    */
-  readonly move?: boolean;
+  readonly move?: boolean | undefined;
   /** Checks every checksum and the order of all entries first. Default true. */
-  readonly verify?: boolean;
+  readonly verify?: boolean | undefined;
   /**
    * Aborts the ingest with the signal's reason, changing no row. It has an effect only while the files are verified
    * and copied.

@@ -26,18 +26,18 @@ import { ExternalOutputs, type OutputPlan } from './external-outputs.js';
 /** The options of `openTableWriter`. */
 export interface TableWriterOptions {
   /** The files are named NAME-000001.sst and so on, and must not exist yet. Default `table`. */
-  readonly name?: string;
+  readonly name?: string | undefined;
   /** A new table starts at the first key after this many bytes, from 4 KiB to 2 GiB. Default 64 MiB. */
-  readonly tableBytes?: number;
+  readonly tableBytes?: number | undefined;
   /**
    * Target size of a data block, from 256 bytes to 1 MiB. Blocks that compress hold twice as much data, and
    * uncompressed blocks of large rows half as much (docs/reference/options.md#block-size). Default 4 KiB.
    */
-  readonly blockBytes?: number;
+  readonly blockBytes?: number | undefined;
   /** Bloom filter bits per key, 0 to 32; 0 writes no filter. Default 10. */
-  readonly filterBitsPerKey?: number;
+  readonly filterBitsPerKey?: number | undefined;
   /** Block compression. `auto` means `lz4`, so `db.options.compression` is a valid value. Default `none`. */
-  readonly compression?: Compression | 'auto';
+  readonly compression?: Compression | 'auto' | undefined;
 }
 
 /**
@@ -49,9 +49,9 @@ export type TablePutOptions = Omit<PutOptions, 'durability'>;
 /** The options of `TableWriter.del` and `TableWriter.deleteRange`. */
 export interface TableDeleteOptions {
   /** A custom version for the delete. */
-  readonly version?: number;
+  readonly version?: number | undefined;
   /** The column family. Default: `default`. */
-  readonly columnFamily?: FamilyName;
+  readonly columnFamily?: FamilyName | undefined;
 }
 
 /** Relative numbers: a range delete lies below all rows of its table, a row above it. */

@@ -61,7 +61,7 @@ export function tableCacheFor(
   env: Env,
   workdir: string,
   options: { readonly indexCacheBytes: number },
-  given: { readonly indexCacheBytes?: number },
+  given: { readonly indexCacheBytes?: number | undefined },
 ): TableCache {
   const memory = given.indexCacheBytes === undefined ? env.threadMemory : undefined;
   const pool = memory?.shared(IndexPool, indexCacheBytesFor);

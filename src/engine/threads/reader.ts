@@ -349,9 +349,9 @@ function reasonOf(control: ReadControl, call: string, error: unknown): unknown {
 /** Sizes of a reader's own caches. */
 export interface AttachOptions {
   /** Size of the cache of rows and blocks, in bytes. The default is that of `open`. */
-  readonly cacheBytes?: number;
+  readonly cacheBytes?: number | undefined;
   /** Size of the cache of table indexes and filters, in bytes. The default is that of `open`. */
-  readonly indexCacheBytes?: number;
+  readonly indexCacheBytes?: number | undefined;
 }
 
 const ATTACH_NAMES: ReadonlySet<string> = new Set(['cacheBytes', 'indexCacheBytes']);

@@ -22,13 +22,13 @@ import type { ValueLogReader } from '../vlog/reader.js';
 /** The options of `Db.versions`. */
 export interface VersionsOptions {
   /** Lists only the versions above this one. */
-  readonly since?: number;
+  readonly since?: number | undefined;
   /** The maximum number of versions. */
-  readonly limit?: number;
+  readonly limit?: number | undefined;
   /** The column family. Default: `default`. */
-  readonly columnFamily?: FamilyName;
+  readonly columnFamily?: FamilyName | undefined;
   /** Lists the versions that this snapshot sees. Default: the current state. */
-  readonly snapshot?: Snapshot;
+  readonly snapshot?: Snapshot | undefined;
 }
 
 /** One version of a key; the value is owned by the receiver. */

@@ -45,14 +45,14 @@ import { prometheusText } from './prometheus.js';
 /** The options of `startMetricsServer`. */
 export interface MetricsServerOptions {
   /** The port to listen on. Default: 0, which picks a free port. */
-  readonly port?: number;
+  readonly port?: number | undefined;
   /** The address to listen on. Default: 127.0.0.1. */
-  readonly host?: string;
+  readonly host?: string | undefined;
   /**
    * The password that profiles and the names of hot keys require, by Basic authentication. Without it, profiles require
    * the cluster secret, if this process has used one.
    */
-  readonly password?: string;
+  readonly password?: string | undefined;
 }
 
 /** The query parameters of a URL. */

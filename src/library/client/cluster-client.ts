@@ -22,7 +22,15 @@ import { checkKeys, durabilityOf } from '../../base/arguments/checks.js';
 import { checkCallbacks, checkObject } from '../../base/arguments/early-checks.js';
 import { familyOf } from '../../base/arguments/families.js';
 import { ENCLOSING, guardWrites, type NestedOptions, StrayWrites } from '../../base/arguments/stray-writes.js';
-import type { AtomicOptions, BatchInput, Key, RowEntry, Value, WriteOptions } from '../../base/arguments/types.js';
+import type {
+  Resolved,
+  AtomicOptions,
+  BatchInput,
+  Key,
+  RowEntry,
+  Value,
+  WriteOptions,
+} from '../../base/arguments/types.js';
 import { detach } from '../../base/bytes/bytes.js';
 import type { Env } from '../../base/env.js';
 import { ClosedError, rangeError, typeError } from '../../base/errors.js';
@@ -582,8 +590,8 @@ export class ClusterClient {
 /** Validates the options of a transaction and fills in the defaults. @throws TypeError, RangeError */
 function beginOptionsOf(
   given: ClusterBeginOptions,
-  clusterDefault: Required<ClusterBeginOptions>['isolation'],
-): Required<ClusterBeginOptions> {
+  clusterDefault: Resolved<ClusterBeginOptions>['isolation'],
+): Resolved<ClusterBeginOptions> {
   checkOptions(given, BEGIN_NAMES);
   const { readOnly = false, isolation = clusterDefault, timeoutMs = 0, detectConflicts = true } = given;
   if (typeof readOnly !== 'boolean' || typeof detectConflicts !== 'boolean') {

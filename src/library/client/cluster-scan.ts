@@ -10,7 +10,6 @@
  * skips rows.
  */
 
-import { arrayOf } from '../../base/rows/scan-helpers.js';
 import { checkNumeric } from '../../base/arguments/early-checks.js';
 import type { Key } from '../../base/arguments/types.js';
 import { compareArrays, detach } from '../../base/bytes/bytes.js';
@@ -20,6 +19,7 @@ import { MIB } from '../../base/limits.js';
 import { settleLayout } from '../../base/object-layout.js';
 import { FAMILY_LOCK } from '../../base/rows/family-bytes.js';
 import type { ForeignRows, KeySpan } from '../../base/rows/foreign-keys.js';
+import { arrayOf } from '../../base/rows/scan-helpers.js';
 import type { SimulationHooks } from '../../base/simulation.js';
 import type { Result } from '../../cluster/rpc/messages/calls.js';
 import type { FoundRow, ReadSnapshot, ScanCall } from '../../cluster/rpc/messages/kv.js';

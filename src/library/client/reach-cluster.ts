@@ -19,19 +19,19 @@ export interface ConnectOptions extends Credentials {
   /**
    * The deadline for connecting and for each call, including retries and queueing, in milliseconds. Default: 10,000.
    */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
   /**
    * Makes a write keep its deadline while it waits for earlier writes of its keys, so that a put ends within twice
    * `timeoutMs`. Only a `clear`, a range delete or a batch across regions then gives the writes behind it more time. By
    * default, the timeout of a waiting write starts again while the writes ahead of it succeed. See
    * docs/guides/overload.md. Default: false.
    */
-  readonly strictTimeout?: boolean;
+  readonly strictTimeout?: boolean | undefined;
   /**
    * Refuses nodes whose cluster has another name. By default, the client adopts the name from the first node that
    * responds.
    */
-  readonly clusterId?: string;
+  readonly clusterId?: string | undefined;
 }
 
 /** The caller must close both parts, `calls` first. */

@@ -1,7 +1,7 @@
 /** Wraps the byte-level scans and iterators to decode each row. */
 
-import { addIteratorHelpers } from '../../base/rows/scan-helpers.js';
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
+import { addIteratorHelpers } from '../../base/rows/scan-helpers.js';
 import { KeyMemory } from '../../engine/iterators/key-memory.js';
 import { decodeUserKey } from '../../engine/key.js';
 import type { DbIterator } from '../../engine/read/db-iterator.js';

@@ -5,9 +5,9 @@ import type { Decoded, Encoding, EncodingOf, Given } from './encoding.js';
 /** The encodings of one call. Each defaults to that of the database or collection. */
 export interface CallEncodings<KE = undefined, VE = undefined> {
   /** The encoding of the keys. Default: that of the database or the parent collection. */
-  readonly keyEncoding?: KE;
+  readonly keyEncoding?: KE | undefined;
   /** The encoding of the values. Default: that of the database or the parent collection. */
-  readonly valueEncoding?: VE;
+  readonly valueEncoding?: VE | undefined;
 }
 
 /** Options that name at least one encoding. */
@@ -26,15 +26,15 @@ export type PrefixOf<K> = K extends readonly [...infer Head, unknown] ? K | Pref
 /** Bounds of a range; any may be left out. */
 export interface Range<K = Uint8Array> {
   /** Only keys that are greater than or equal to this one. */
-  readonly gte?: Given<K>;
+  readonly gte?: Given<K> | undefined;
   /** Only keys that are greater than this one. */
-  readonly gt?: Given<K>;
+  readonly gt?: Given<K> | undefined;
   /** Only keys that are less than or equal to this one. */
-  readonly lte?: Given<K>;
+  readonly lte?: Given<K> | undefined;
   /** Only keys that are less than this one. */
-  readonly lt?: Given<K>;
+  readonly lt?: Given<K> | undefined;
   /** Only keys that start with this prefix. With the encoding `ordered`, an array matches whole leading elements. */
-  readonly prefix?: Given<K> | PrefixOf<K>;
+  readonly prefix?: Given<K> | PrefixOf<K> | undefined;
 }
 
 /**
@@ -62,7 +62,7 @@ export interface TypedEncodings<K, V> {
  * Encodings for a collection with the types `CK` and `CV`, inside rows with the types `K` and `V`. The collection may
  * inherit an encoding only if its type is the same or narrower, so that inherited bytes never pass for another type.
  */
-export type CollectionEncodings<K, V, CK, CV> = Partial<TypedEncodings<CK, CV>> &
+export type CollectionEncodings<K, V, CK, CV> = CallEncodings<EncodingOf<CK>, EncodingOf<CV>> &
   ([CK] extends [K] ? unknown : Pick<TypedEncodings<CK, CV>, 'keyEncoding'>) &
   ([CV] extends [V] ? unknown : Pick<TypedEncodings<CK, CV>, 'valueEncoding'>);
 

@@ -185,8 +185,8 @@ export interface DirectAccess {
 }
 
 export interface RunOptions extends WriteOptions {
-  readonly retries?: number;
-  readonly timeoutMs?: number;
+  readonly retries?: number | undefined;
+  readonly timeoutMs?: number | undefined;
 }
 
 export interface ByteStore extends ByteReads {

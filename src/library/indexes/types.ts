@@ -24,18 +24,23 @@ export type IndexState = 'building' | 'ready' | 'rebuilding' | 'stale';
 /** The options of a call that walks over all rows in steps. */
 export interface StepOptions {
   /** Stops the call before its next step. The finished steps of an adoption or a backfill are kept. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
   /**
    * Is called after each step with the number of rows that are done. For a backfill, `index` is the name of the index.
    */
-  readonly onProgress?: (progress: { readonly rows: number; readonly index?: string }) => void;
+  readonly onProgress?: ((progress: { readonly rows: number; readonly index?: string }) => void) | undefined;
 }
 
 /**
  * The options of `define`, which takes any subset of them. The first `define` stores the encodings, and no later one
  * may name others.
  */
-export interface DefineOptions<KE = EncodingName, S = undefined, F = string | readonly string[], X = AnyIndexes> extends StepOptions {
+export interface DefineOptions<
+  KE = EncodingName,
+  S = undefined,
+  F = string | readonly string[],
+  X = AnyIndexes,
+> extends StepOptions {
   /**
    * The encoding of the keys. A custom codec cannot be stored. Default: the stored encoding, or `ordered` for a new
    * collection.
@@ -55,7 +60,7 @@ export interface DefineOptions<KE = EncodingName, S = undefined, F = string | re
   /**
    * Moves the rows of the plain collection with this name into the defined one. Stop its writers first. Default: false.
    */
-  readonly adopt?: boolean;
+  readonly adopt?: boolean | undefined;
   /**
    * The field that is the key of a row, or the fields whose values form its tuple key. The definition stores it, and
    * every writer refuses a row that contradicts its key. Default: the stored key, or none for a new collection.
@@ -84,16 +89,16 @@ export interface IndexOptions<F = readonly string[], Named = OneOf<F>> extends S
    */
   readonly fields: F;
   /** Refuses two rows with the same fields, unless one of the fields is null or missing. Default: false. */
-  readonly unique?: boolean;
+  readonly unique?: boolean | undefined;
   /** The indexed fields whose strings are compared regardless of case. The rows keep their spelling. Default: none. */
-  readonly ignoreCase?: readonly Named[];
+  readonly ignoreCase?: readonly Named[] | undefined;
   /**
    * The indexed field that holds an array. A row gets one entry for each distinct element, and a lookup names one
    * element.
    */
-  readonly each?: Named;
+  readonly each?: Named | undefined;
   /** Leaves out the rows in which an indexed field is null or missing. Default: false. */
-  readonly sparse?: boolean;
+  readonly sparse?: boolean | undefined;
 }
 
 /** The description of a stored index. */

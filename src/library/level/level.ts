@@ -160,7 +160,7 @@ export class Level<K = string, V = string> extends AbstractLevel<Data, K, V> {
     end: K,
     options?: {
       /** The encoding of `start` and `end`. Default: that of the database. */
-      keyEncoding?: string;
+      keyEncoding?: string | undefined;
     },
   ): Promise<number> {
     if (arguments.length < 2) throw typeError("The arguments 'start' and 'end' are required");
@@ -177,7 +177,7 @@ export class Level<K = string, V = string> extends AbstractLevel<Data, K, V> {
     end: K,
     options?: {
       /** The encoding of `start` and `end`. Default: that of the database. */
-      keyEncoding?: string;
+      keyEncoding?: string | undefined;
     },
   ): Promise<void> {
     if (arguments.length < 2) throw typeError("The arguments 'start' and 'end' are required");

@@ -11,22 +11,22 @@ export interface LockOptions {
    * The length of the lease in milliseconds, from 100 to 86,400,000. The lock becomes free this long after the last
    * renewal by a holder that has died. Default: 15,000.
    */
-  readonly ttlMs?: number;
+  readonly ttlMs?: number | undefined;
   /**
    * Cancels the attempt to acquire the lock, which then rejects with the signal's reason. It has no effect on a lock
    * that is held.
    */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** The options of a guarded transaction. They mean the same as in `db.transaction`. */
 export interface GuardedTransactionOptions {
   /** How often `fn` runs again after a conflict, from 0 to 1,000. Default: 10. */
-  readonly retries?: number;
+  readonly retries?: number | undefined;
   /** The transaction expires if it stays open for longer than this many milliseconds. 0 means no limit. */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
   /** The durability of the commit. It has no effect on a cluster, which syncs every write. */
-  readonly durability?: Durability;
+  readonly durability?: Durability | undefined;
 }
 
 /** A lock that was acquired. Its lease is renewed in the background until the lock is released or lost. */

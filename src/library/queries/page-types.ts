@@ -3,7 +3,7 @@
 /** The options that `page` takes beside those of a scan. */
 export interface PagePosition {
   /** The maximum number of rows of the page, from 1 to 10,000. Default: 100. */
-  readonly limit?: number;
+  readonly limit?: number | undefined;
   /** The `cursor` of the previous page. Undefined, null and the empty string ask for the first page. */
   readonly cursor?: string | null | undefined;
 }

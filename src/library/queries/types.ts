@@ -21,7 +21,7 @@ export interface Query<K = Uint8Array, V = Uint8Array> extends Range<K>, Filtere
 /** The options that `find` takes beside a range. */
 export interface FindOptions<K = Uint8Array, V = Uint8Array> extends Filtered<K, V>, PagePosition {
   /** Returns the rows in descending order. Default: false. */
-  readonly reverse?: boolean;
+  readonly reverse?: boolean | undefined;
   /**
    * The maximum number of rows to examine. If the call reaches it, the page may be short and still have a cursor. That
    * cursor names the last examined row, even if the filter has rejected it. Default: no limit.
@@ -47,12 +47,12 @@ export interface FoundPage<K = Uint8Array, V = Uint8Array> {
 /** The options that `live` takes beside a range. */
 export interface LiveOptions<K = Uint8Array, V = Uint8Array> extends Filtered<K, V> {
   /** Lists the rows in descending order. Default: false. */
-  readonly reverse?: boolean;
+  readonly reverse?: boolean | undefined;
   /**
    * The maximum number of rows of the list, from 1 to 10,000. Without it, the list has all matching rows, and its loop
    * throws NOKV_INVALID if there are more than 10,000.
    */
-  readonly limit?: number;
+  readonly limit?: number | undefined;
   /** Ends the list. The loop then throws the signal's reason. */
   readonly signal?: AbortSignal | undefined;
 }

@@ -33,12 +33,12 @@ export interface AsOf {
    * Reads the state at this wall time, in milliseconds since 1970. It must lie in the cluster's history window.
    * Default: the present.
    */
-  readonly asOf?: number;
+  readonly asOf?: number | undefined;
   /**
    * Allows a stale read: any replica may respond, with the state of this many milliseconds ago (100 to 600,000). By
    * default, the region leader responds with the latest state.
    */
-  readonly staleMs?: number;
+  readonly staleMs?: number | undefined;
 }
 
 /**
@@ -99,16 +99,16 @@ export type ClusterIsolation = Isolation;
 /** The options of a transaction. */
 export interface ClusterBeginOptions extends Pick<BeginOptions, 'detectConflicts'> {
   /** If true, the transaction rejects writes and has no commit conflicts. Default: false. */
-  readonly readOnly?: boolean;
+  readonly readOnly?: boolean | undefined;
   /**
    * The isolation level. Default: the cluster's setting, which is `serializable` in new clusters (see
    * docs/operations/cluster.md).
    */
-  readonly isolation?: ClusterIsolation;
+  readonly isolation?: ClusterIsolation | undefined;
   /**
    * The transaction expires if it stays open for longer than this many milliseconds. Default: 0, which means no limit.
    */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
 }
 
 /** The options of `ClusterClient.transaction`. */
@@ -118,11 +118,11 @@ export interface ClusterTransactionOptions
 /** The options of `ClusterTransaction.put`. */
 export interface TransactionPutOptions extends TxnReadOptions {
   /** The time to live in milliseconds, counted from the commit. It overrides `expiresAt`. */
-  readonly ttlMs?: number;
+  readonly ttlMs?: number | undefined;
   /** The expiry time in milliseconds since 1970. */
-  readonly expiresAt?: number;
+  readonly expiresAt?: number | undefined;
   /** If true, an existing key keeps its expiry. `ttlMs` or `expiresAt` then applies only if the key is absent. */
-  readonly keepExpiry?: boolean;
+  readonly keepExpiry?: boolean | undefined;
 }
 
 /**

@@ -51,9 +51,9 @@ type PlainWrite<K, V> =
 
 type OwnWrite<K, V> = PlainWrite<K, V> & CallEncodings & { readonly in?: undefined };
 type AnyWrite = PlainWrite<unknown, unknown>;
-type EncodedWrite = AnyWrite & { readonly in?: Place<unknown, unknown> } & (
-    | { readonly keyEncoding: Encoding; readonly valueEncoding?: Encoding }
-    | { readonly keyEncoding?: Encoding; readonly valueEncoding: Encoding }
+type EncodedWrite = AnyWrite & { readonly in?: Place<unknown, unknown> | undefined } & (
+    | { readonly keyEncoding: Encoding; readonly valueEncoding?: Encoding | undefined }
+    | { readonly keyEncoding?: Encoding | undefined; readonly valueEncoding: Encoding }
   );
 
 /**
@@ -216,10 +216,7 @@ export interface DefineCalls<T extends ReadTiming> {
     name: NameIf<S, StandardSchema, OnlyForTheTypeOfASchema>,
     options: NamedOptions<DK, S, SchemaOutput<S & StandardSchema>> & { readonly schema: S },
   ): Promise<DefinedCollection<DK, SchemaOutput<S & StandardSchema>, T, SchemaInput<S & StandardSchema>>>;
-  define<DK, DV>(
-    name: string,
-    options?: NamedOptions<DK, SchemaFor<DV>, DV>,
-  ): Promise<DefinedCollection<DK, DV, T>>;
+  define<DK, DV>(name: string, options?: NamedOptions<DK, SchemaFor<DV>, DV>): Promise<DefinedCollection<DK, DV, T>>;
 }
 
 type DefinedScanRange<K> = DefinedRange<K> & Pick<ScanOptions, 'limit'>;
@@ -251,7 +248,7 @@ export interface DefinedCollection<K, V, T extends ReadTiming = ReadTiming, I = 
     fn: (transaction: DefinedTransaction<K, V, T, I> & Views) => R | Promise<R>,
     options?: Pick<TxnUpdateOptions, 'timeoutMs' | 'durability'> & {
       /** How often `fn` runs again after a conflict, from 0 to 1000. Default: 10. */
-      readonly retries?: number;
+      readonly retries?: number | undefined;
     },
   ): Promise<R>;
   /** Like `transaction`, but makes only one attempt. To change one row, use `modify`. */

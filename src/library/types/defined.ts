@@ -4,8 +4,8 @@
  */
 
 import type { PutOptions, RowEntry, WriteConditions, WriteOptions } from '../../base/arguments/types.js';
-import type { IteratorHelpers } from '../../base/rows/scan-helpers.js';
 import type { Change, Watch, WatchOptions } from '../../base/rows/change.js';
+import type { IteratorHelpers } from '../../base/rows/scan-helpers.js';
 import type { ModifyOptions, TxnModifyOptions } from '../../engine/concurrency/modify.js';
 import type { ScanOptions } from '../../engine/requests.js';
 import type { EncodingName, Given } from '../encoding/encoding.js';
@@ -49,12 +49,12 @@ export type DefinedRange<K> = Range<K> & Pick<ScanOptions, 'reverse' | 'keysOnly
 /** The options of a read of a defined collection or an index outside a transaction. */
 export interface DefinedReadOptions {
   /** Reads from this snapshot. Default: the current state. */
-  readonly snapshot?: DatabaseSnapshot;
+  readonly snapshot?: DatabaseSnapshot | undefined;
 }
 
 interface Abortable {
   /** Stops the count. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** A row `V` in which some fields have been replaced by those of the schema's input `I`. */
@@ -82,15 +82,15 @@ export interface DefinedRangeDelete<K> {
  */
 export interface IndexRange<F extends readonly unknown[]> {
   /** Only rows whose first fields have exactly these values. */
-  readonly prefix?: Readonly<PrefixOf<F>>;
+  readonly prefix?: Readonly<PrefixOf<F>> | undefined;
   /** Only rows whose first fields are greater than or equal to these values. */
-  readonly gte?: Readonly<PrefixOf<F>>;
+  readonly gte?: Readonly<PrefixOf<F>> | undefined;
   /** Only rows whose first fields are greater than these values. */
-  readonly gt?: Readonly<PrefixOf<F>>;
+  readonly gt?: Readonly<PrefixOf<F>> | undefined;
   /** Only rows whose first fields are less than or equal to these values. */
-  readonly lte?: Readonly<PrefixOf<F>>;
+  readonly lte?: Readonly<PrefixOf<F>> | undefined;
   /** Only rows whose first fields are less than these values. */
-  readonly lt?: Readonly<PrefixOf<F>>;
+  readonly lt?: Readonly<PrefixOf<F>> | undefined;
 }
 
 /** A range of an index and a filter. `find`, `count` and `live` of that index all accept it. */
@@ -99,15 +99,15 @@ export interface IndexQuery<K, V, F extends readonly unknown[]> extends IndexRan
 /** The range and the options of `Index.page`. */
 export interface IndexPageOptions<F extends readonly unknown[]> extends IndexRange<F>, PagePosition {
   /** Returns the rows in descending order. Default: false. */
-  readonly reverse?: boolean;
+  readonly reverse?: boolean | undefined;
 }
 
 /** The range and the options of `Index.scan`. */
 export interface IndexScanOptions<F extends readonly unknown[]> extends IndexRange<F> {
   /** Returns the rows in descending order. Default: false. */
-  readonly reverse?: boolean;
+  readonly reverse?: boolean | undefined;
   /** The maximum number of rows. Default: no limit. */
-  readonly limit?: number;
+  readonly limit?: number | undefined;
 }
 
 type SyncIterable<K, V, T extends ReadTiming> = {
@@ -386,8 +386,8 @@ export interface DefinedMethods<K, V, T extends ReadTiming, R, I = V> extends De
   >(
     name: string,
     options: IndexOptions<F, OneOf<F> | AnyName<N>> & {
-      readonly each?: E | F[number];
-      readonly sparse?: S;
+      readonly each?: E | F[number] | undefined;
+      readonly sparse?: S | undefined;
     },
   ): Promise<Index<K, V, [S] extends [true] ? SparseValues<V, F> : FieldValues<V, F>, T>>;
   /** Lists the stored indexes with their states, and the progress of their backfills. */
@@ -412,7 +412,7 @@ export interface DefinedMethods<K, V, T extends ReadTiming, R, I = V> extends De
   rebuild(
     options?: StepOptions & {
       /** The name of the index to rebuild. Default: all indexes. */
-      readonly index?: string;
+      readonly index?: string | undefined;
     },
   ): Promise<void>;
 }

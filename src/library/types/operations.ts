@@ -28,9 +28,9 @@ interface Own {
 export type OwnOperation<K, V> = Operation<K, V> & Own;
 
 /** An operation with its own encodings. The compiler does not check the types of its key and value. */
-type EncodedOperation = UncheckedOperation & { readonly in?: Place<unknown, unknown> } & (
-    | { readonly keyEncoding: Encoding; readonly valueEncoding?: Encoding }
-    | { readonly keyEncoding?: Encoding; readonly valueEncoding: Encoding }
+type EncodedOperation = UncheckedOperation & { readonly in?: Place<unknown, unknown> | undefined } & (
+    | { readonly keyEncoding: Encoding; readonly valueEncoding?: Encoding | undefined }
+    | { readonly keyEncoding?: Encoding | undefined; readonly valueEncoding: Encoding }
   );
 
 /**

@@ -3,12 +3,12 @@
  * default to bytes. This file has only types.
  */
 
-import type { IteratorHelpers } from '../../base/rows/scan-helpers.js';
 import type {
   DeleteOptions as ByteDeleteOptions,
   DeleteRangeOptions,
   PutOptions as BytePutOptions,
 } from '../../base/arguments/types.js';
+import type { IteratorHelpers } from '../../base/rows/scan-helpers.js';
 import type { ScanIterator } from '../../engine/read/scan.js';
 import type { ScanOptions as ByteScanOptions } from '../../engine/requests.js';
 import type { KeyVersion as ByteVersion } from '../../engine/txn/versions.js';
@@ -81,7 +81,7 @@ export type ClearOptions = Omit<DeleteRangeOptions, 'columnFamily'>;
 /** The options of `count`. */
 export interface CountOptions {
   /** Aborts the count. The promise then rejects soon with the signal's reason. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
 
 /**
@@ -89,7 +89,8 @@ export interface CountOptions {
  * then `close`. The helpers of iterators, such as `map` and `toArray`, work on the scan itself.
  * @cluster Only `for await` iterates, the only helper is `toArray`, and each row also has the `expiresAt` of a `TypedRow`.
  */
-export interface Scan<K = Uint8Array, V = Uint8Array> extends Iterable<Row<K, V>>, AsyncIterable<Row<K, V>>, IteratorHelpers<Row<K, V>> {
+export interface Scan<K = Uint8Array, V = Uint8Array>
+  extends Iterable<Row<K, V>>, AsyncIterable<Row<K, V>>, IteratorHelpers<Row<K, V>> {
   /** Returns the next row. At the end, closes the scan and returns undefined. */
   next(): Row<K, V> | undefined;
   /** Returns the next `count` rows, or fewer if the scan ends. The caller owns them, even with `reuse`. */

@@ -165,11 +165,11 @@ interface ClientTxnOptions<K> extends Pick<EmbeddedTxnOptions<K>, 'get' | 'read'
 
 export interface InFamily {
   /** The column family. Default: `default`. */
-  readonly columnFamily?: FamilyName;
+  readonly columnFamily?: FamilyName | undefined;
 }
 interface AtSnapshot extends InFamily {
   /** Reads from this snapshot. Default: the current state. */
-  readonly snapshot?: DatabaseSnapshot;
+  readonly snapshot?: DatabaseSnapshot | undefined;
 }
 type ScanRange<K> = Range<K> & Pick<ScanOptions, 'reverse' | 'limit' | 'keysOnly'>;
 export type RowPutOptions<V> = WithValue<Omit<BytePutOptions, 'version'>, V>;
@@ -181,13 +181,13 @@ export interface TxnOptions {
    * `NOKV_CONFLICT` if its snapshot is too old, or if a row that it has read changes around an outage of PD
    * (docs/reference/guarantees.md). Default: false.
    */
-  readonly readOnly?: boolean;
+  readonly readOnly?: boolean | undefined;
   /** The isolation level. Default: `serializable`, unless the cluster has another setting. */
-  readonly isolation?: 'snapshot' | 'serializable';
+  readonly isolation?: 'snapshot' | 'serializable' | undefined;
   /** The transaction expires if it stays open for longer than this many milliseconds. 0 means no limit. */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
   /** If false, the commit ignores concurrent writes, so the last writer wins. Default: true. */
-  readonly detectConflicts?: boolean;
+  readonly detectConflicts?: boolean | undefined;
 }
 export type TxnUpdateOptions = Omit<TxnOptions, 'readOnly'> & WriteOptions;
 

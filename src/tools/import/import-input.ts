@@ -84,7 +84,8 @@ export async function openImportInput(
       isKeyJson: codec.isKeyJson === true,
       isValueJson: codec.isValueJson === true,
       // A key from fields must equal them, so it holds a date as text if the value does.
-      hasKeyDates: keepsTypes(flags['key-encoding']) && (storedKey === undefined || keepsTypes(flags['value-encoding'])),
+      hasKeyDates:
+        keepsTypes(flags['key-encoding']) && (storedKey === undefined || keepsTypes(flags['value-encoding'])),
       hasValueDates: keepsTypes(flags['value-encoding']),
     });
     return {

@@ -12,6 +12,10 @@ import {
   type Db,
   type DefinedCollection,
   DuplicateError,
+  hasCode,
+  type IndexedCollection,
+  type NokvError,
+  rowType,
   SchemaError,
   type Index,
   type IndexOptions,
@@ -173,6 +177,94 @@ export async function helpers(db: Db): Promise<void> {
   const byText = await db.define('b', { keyEncoding: 'utf8', schema: Ticket });
   typeOf(byText.page().rows[0]!.key).is<string>(true);
   void declared.get(['ada']);
+}
+
+const Booking = z.object({
+  tenant: z.string(),
+  id: z.number().default(7),
+  room: z.string(),
+  start: z.date(),
+  code: z.string().optional(),
+  guests: z.array(z.string()).default([]),
+});
+type Booking = z.output<typeof Booking>;
+
+export async function declared(db: Db, client: ClusterClient, either: Database) {
+  const bookings = await db.define('bookings', {
+    schema: Booking,
+    key: ['tenant', 'id'],
+    indexes: {
+      byRoom: ['tenant', 'room', 'start'],
+      byCode: { fields: ['code'], unique: true, sparse: true },
+      byGuest: { fields: ['guests'], each: 'guests' },
+    },
+  });
+  const row = { tenant: 't', room: 'r', start: new Date(0) };
+  typeOf(await bookings.insert(row, { ttlMs: 5 })).is<Booking>(true);
+  typeOf(bookings.byRoom.get(['t', 'r', row.start])?.key).is<[string, number] | undefined>(true);
+  bookings.page({ prefix: ['t'] });
+  bookings satisfies DefinedCollection<[string, number], Booking>;
+  bookings satisfies IndexedCollection<[string, number], Booking, { byCode: readonly [string] }>;
+  typeOf(db.begin().in(bookings).byGuest.get(['a'])?.value).is<Booking | undefined>(true);
+  typeOf(await bookings.transaction((txn) => txn.byCode.get(['c'])?.value ?? txn.insert(row))).is<Booking>(true);
+  await db.batch([{ type: 'del', in: bookings, key: ['t', 1] }]);
+  const users = await either.define('users', { schema: User, key: 'email' });
+  users satisfies DefinedCollection<string, User>;
+  await users.transaction(async (txn) => {
+    typeOf((await txn.in(bookings).byCode.get(['c']))?.value).is<Booking | undefined>(true);
+    txn.in(bookings).insert(row);
+  });
+  const notes = await client.define('notes', {
+    schema: rowType<{ owner: { id: UserId }; text: string }>(),
+    key: 'owner.id',
+    indexes: { byText: ['text'] },
+  });
+  typeOf((await notes.byText.get(['a']))?.key).is<UserId | undefined>(true);
+  await db.define<[string, number], Booking>('a', { key: ['tenant', 'id'], indexes: { byRoom: ['room'] } });
+  const untyped = await db.define('b', { key: ['a', 'b'], indexes: { byC: ['c.d'] } });
+  untyped.byC.get([5]);
+  untyped.get(['a', 5]);
+
+  // @ts-expect-error Did you mean '"tenant"'?
+  await db.define('a', { schema: Booking, key: ['tennant', 'id'] });
+  // @ts-expect-error Type '"code"' is not assignable
+  await db.define('a', { schema: Booking, key: 'code' });
+  // @ts-expect-error Did you mean '"start"'?
+  await db.define('a', { schema: Booking, indexes: { byStart: ['tenant', 'starts'] } });
+  // @ts-expect-error IndexesWhoseNamesBeginWithBy
+  await db.define('a', { schema: Booking, indexes: { room: ['room'] } });
+  // @ts-expect-error Property 'byRom' does not exist
+  bookings.byRom.get(['t']);
+  // @ts-expect-error Type 'string' is not assignable to type 'number'
+  bookings.get(['t', '1']);
+  // @ts-expect-error Type 'null' is not assignable to type 'string'
+  bookings.byCode.get([null]);
+  // @ts-expect-error Property 'room' is missing
+  await bookings.insert({ tenant: 't', start: row.start });
+  return { bookings, users };
+}
+
+export async function byOwner<K, V extends { owner: string }>(rows: DefinedCollection<K, V>): Promise<V | undefined> {
+  // @ts-expect-error Type '"name"' is not assignable
+  await rows.index('name', { fields: ['name'] });
+  const index = await rows.index('owner', { fields: ['owner'], sparse: true });
+  return (await index.get(['ada']))?.value;
+}
+
+export function handlers(error: unknown, known: NokvError): unknown {
+  if (hasCode(error, 'NOKV_INVALID')) return error.details['option'];
+  if (hasCode(error, 'NOKV_DUPLICATE')) return error.details.index.length;
+  return hasCode(known, 'NOKV_BUSY') || hasCode(known, 'NOKV_DUPLICATE') ? known.outcome : known.message;
+}
+
+export async function scans(db: Db<string, number>, client: TypedClient<string, number>, either: Database) {
+  const names = db.scan().filter(({ value }) => value > 1);
+  typeOf([...names.map(({ key }) => key).take(3)]).is<string[]>(true);
+  typeOf((await client.scan().toArray())[0]!.value).is<number>(true);
+  const local = await db.define('a', { schema: User, indexes: { byRole: ['role'] } });
+  typeOf(local.byRole.scan().toArray()[0]!.value).is<User>(true);
+  const any = await either.define('a', { schema: User });
+  typeOf((await any.scan().toArray())[0]!.value).is<User>(true);
 }
 
 export async function mistakes(db: Db, either: Database): Promise<unknown> {

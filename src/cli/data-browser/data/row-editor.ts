@@ -219,7 +219,8 @@ async function tableToEdit(store: RowStore, place: Place): Promise<CollectionTab
 }
 
 async function idOf(table: CollectionTable, { row, value }: Edit): Promise<Uint8Array> {
-  const derived = 'key' in row && row.key === '' && value ? table.derivedId(contentOf(value.form, value.text)) : undefined;
+  const derived =
+    'key' in row && row.key === '' && value ? table.derivedId(contentOf(value.form, value.text)) : undefined;
   const id = derived ?? ('id' in row ? decodeId(row.id) : await table.parseNewKey(row.key));
   if (id.length > 0) return id;
   throw new NokvError('NOKV_INVALID', 'Cannot save: the key is empty', { hint: 'Give a key' });

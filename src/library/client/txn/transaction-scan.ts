@@ -4,7 +4,6 @@
  * covered for the read set.
  */
 
-import { arrayOf } from '../../../base/rows/scan-helpers.js';
 import { checkNumeric } from '../../../base/arguments/early-checks.js';
 import type { Key } from '../../../base/arguments/types.js';
 import { assert } from '../../../base/assert.js';
@@ -12,6 +11,7 @@ import { andThen } from '../../../base/awaitable.js';
 import { compareArrays, detach } from '../../../base/bytes/bytes.js';
 import { containsKey, isEmptyRange, successorOf, type UserRange } from '../../../base/key-range.js';
 import type { KeySpan } from '../../../base/rows/foreign-keys.js';
+import { arrayOf } from '../../../base/rows/scan-helpers.js';
 import { keyAfter } from '../../../engine/key-range.js';
 import { type ClusterScan, rangeFrom, type RemoteForeignRows, type Row, type ScanPlan } from '../cluster-scan.js';
 import { type OwnWrite, rowAfter } from './own-write.js';

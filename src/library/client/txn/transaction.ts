@@ -15,7 +15,7 @@ import { checkKeys, durabilityOf, expiryOf, isLimit, keepsExpiry, valueBytes } f
 import { familyOf } from '../../../base/arguments/families.js';
 import { NAMES } from '../../../base/arguments/option-names.js';
 import type { Caller, StrayWrites } from '../../../base/arguments/stray-writes.js';
-import type { Key, RowEntry, TxnAtomicOptions, Value, WriteOptions } from '../../../base/arguments/types.js';
+import type { Resolved, Key, RowEntry, TxnAtomicOptions, Value, WriteOptions } from '../../../base/arguments/types.js';
 import { checksInvariants } from '../../../base/assert.js';
 import { detach } from '../../../base/bytes/bytes.js';
 import type { Env, Timer } from '../../../base/env.js';
@@ -127,7 +127,7 @@ export class ClusterTransaction {
   /** Set by the retry loop. @internal */
   ticket: Ticket | undefined = undefined;
   readonly #host: TransactionHost;
-  readonly #options: Required<ClusterBeginOptions>;
+  readonly #options: Resolved<ClusterBeginOptions>;
   readonly #writes = new WriteBuffer();
   /** The reads that the commit validates. The commit adds the deleted ranges. */
   readonly #reads = new ReadSet();
@@ -157,7 +157,7 @@ export class ClusterTransaction {
   #rootWrites: RootWrites | undefined = undefined;
 
   /** Called by `ClusterClient.begin`. */
-  constructor(host: TransactionHost, options: Required<ClusterBeginOptions>) {
+  constructor(host: TransactionHost, options: Resolved<ClusterBeginOptions>) {
     this.#host = host;
     this.#options = options;
     this.#snapshot = new TransactionSnapshot(host, {

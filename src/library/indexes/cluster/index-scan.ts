@@ -6,11 +6,11 @@
  * does the same.
  */
 
-import { arrayOf } from '../../../base/rows/scan-helpers.js';
 import { checkNumeric } from '../../../base/arguments/early-checks.js';
 import type { Awaitable } from '../../../base/awaitable.js';
 import { ChangedError, ConflictError } from '../../../base/errors.js';
 import { Fifo } from '../../../base/fifo.js';
+import { arrayOf } from '../../../base/rows/scan-helpers.js';
 import { SerialQueue } from '../../../base/serial-queue.js';
 import type { ByteRow } from '../../queries/row-source.js';
 import type { EntryScan, IndexRow } from '../host.js';

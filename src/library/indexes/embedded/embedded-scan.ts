@@ -3,9 +3,9 @@
  * of a cluster.
  */
 
-import { addIteratorHelpers } from '../../../base/rows/scan-helpers.js';
 import { checkNumeric } from '../../../base/arguments/early-checks.js';
 import { andThen, type Awaitable } from '../../../base/awaitable.js';
+import { addIteratorHelpers } from '../../../base/rows/scan-helpers.js';
 import type { Core } from '../../../engine/core/core.js';
 import type { Row as EngineRow } from '../../../engine/read/row.js';
 import { AsyncRowIterator, RowIterator } from '../../../engine/read/scan-iterators.js';

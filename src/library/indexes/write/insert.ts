@@ -18,7 +18,12 @@ export interface Insert {
  * Runs the schema once, because a default may give a field of the key a random value. `names` lists the options that
  * the call accepts. @throws TypeError, RangeError; NokvError NOKV_INVALID from the schema, or if the row gives no key
  */
-export function insertOf(keys: CollectionKeys, given: unknown, options: PutOptions, names: ReadonlySet<string>): Insert {
+export function insertOf(
+  keys: CollectionKeys,
+  given: unknown,
+  options: PutOptions,
+  names: ReadonlySet<string>,
+): Insert {
   const { ownKey, schema, name: collection } = keys;
   if (ownKey === undefined) {
     throw new NokvError('NOKV_INVALID', `Cannot insert into collection "${collection}": it was defined without a key`, {
