@@ -3,7 +3,13 @@
  * it also meets errors of other classes whose cause has the code.
  */
 
-import { type DuplicateError, hasCode as hasOwnOrCause, type NokvError, type NokvErrorCode } from '../base/errors.js';
+import {
+  type BusyError,
+  type DuplicateError,
+  hasCode as hasOwnOrCause,
+  type NokvError,
+  type NokvErrorCode,
+} from '../base/errors.js';
 
 /**
  * Returns true if the error or one of its causes has this code. The error may come from any copy or version of the
@@ -25,5 +31,7 @@ export function hasCode<Code extends NokvErrorCode | 'NOKV_DUPLICATE'>(
   return hasOwnOrCause(error, code);
 }
 
-/** The type `NokvErrorCode` lacks NOKV_DUPLICATE, so its class stands for that code. */
-type ErrorWithCode<Code> = Code extends NokvErrorCode ? NokvError & { readonly code: Code } : DuplicateError;
+/** Two codes have a class with typed `details`. The type `NokvErrorCode` lacks NOKV_DUPLICATE. */
+type ErrorWithCode<Code> = Code extends NokvErrorCode
+  ? (Code extends 'NOKV_BUSY' ? BusyError : NokvError) & { readonly code: Code }
+  : DuplicateError;

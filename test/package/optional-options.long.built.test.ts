@@ -12,6 +12,11 @@ const TYPES = join(ROOT, 'dist/types');
 /** These types are passed to the API too, but they are the data of an error, a change or a file, and hold no options. */
 const DATA = /^(\w*Error(Init|Details)?|CorruptionDetails|\w*Change|Topology\w*)$/;
 
+/** The declarations of `nokv/level` include these types of abstract-level. */
+const FOREIGN = /^(AbstractLevel|RangeOptions)/;
+const isForeign = (node: ts.Node): boolean =>
+  node.getSourceFile().fileName.endsWith('level.d.ts') && FOREIGN.test(declarationOf(node));
+
 function declarationOf(node: ts.Node): string {
   const statement = ts.findAncestor(node, ({ parent }) => ts.isSourceFile(parent) || ts.isModuleBlock(parent));
   return (statement as ts.NamedDeclaration | undefined)?.name?.getText() ?? '';
@@ -21,7 +26,7 @@ it('lets every optional option take undefined', () => {
   const entries = readdirSync(TYPES).flatMap((name) => (name.endsWith('.d.ts') ? [join(TYPES, name)] : []));
   const options = { module: ts.ModuleKind.NodeNext, lib: ['lib.es2022.d.ts'], types: [] };
   const found = optionsWithoutUndefined(entries, options, (file) => file.includes('/dist/types/'));
-  const names = found.map((node) => [declarationOf(node), node.getText()] as const);
+  const names = found.filter((node) => !isForeign(node)).map((node) => [declarationOf(node), node.getText()] as const);
   expect(names.filter(([owner]) => !DATA.test(owner)).map((name) => name.join(': '))).toEqual([]);
   // The search does reach such properties.
   expect(names.map(([owner]) => owner)).toContain('Topology');

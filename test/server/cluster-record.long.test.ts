@@ -332,6 +332,9 @@ describe('the cluster version', () => {
       code: 'NOKV_FORMAT',
       hint: expect.stringContaining('nokv cluster upgrade') as string,
     });
+    for (const name of ['old', 'new']) {
+      await expect(define(name, { key: 'id' })).rejects.toThrow('with a key: the cluster version is too low');
+    }
     await cluster.command((admin) => admin.raiseVersion());
     await cluster.agreed();
     expect([await define('old'), await define('new')]).toEqual(['msgpack', 'object']);

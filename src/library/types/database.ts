@@ -264,7 +264,8 @@ export interface DefinedCollection<K, V, T extends ReadTiming = ReadTiming, I = 
     options?: Pick<TxnOptions, 'timeoutMs'>,
   ): { sync: R; async: Promise<Awaited<R>> }[T];
   /** Returns a plain collection that is nested in this one. It inherits the encodings that `options` does not set. */
-  collection: DatabaseRows<K, V>['collection'];
+  // Without `NoInfer`, a generic function would infer `unknown` keys and rows from an `IndexedCollection`.
+  collection: NoInfer<DatabaseRows<K, V>['collection']>;
   /** Returns the sorted names of the non-empty collections that are nested in this one. */
   collections(): Timed<string[], T>;
 }

@@ -20,9 +20,12 @@ type KeyPath<V> = (V extends unknown ? [Present<V, FieldPath<V>>] : never)[0];
 /** The option `key` for rows of the type `V`: one field, or the fields of a tuple. No row may lack any of them. */
 export type KeyOption<V> = KeyPath<V> | OneOrMore<KeyPath<V>>;
 
-/** The type of the keys that the option `key` gives if it has the type `F`. Without the option, it is `Otherwise`. */
+/**
+ * The type of the keys that the option `key` gives if it has the type `F`. Without the option, it is `Otherwise`. A
+ * tuple is read-only, because a generic function could not infer a mutable one from an `IndexedCollection`.
+ */
 export type KeyFrom<V, F, Otherwise> = F extends readonly unknown[]
-  ? { -readonly [I in keyof F]: Exclude<ValueAt<V, F[I]>, null> }
+  ? { readonly [I in keyof F]: Exclude<ValueAt<V, F[I]>, null> }
   : F extends string
     ? Exclude<ValueAt<V, F>, null>
     : Otherwise;

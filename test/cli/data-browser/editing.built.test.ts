@@ -278,3 +278,17 @@ it('writes nothing without --write', async () => {
   });
   expect(users.get('bob')).toEqual({ email: 'bob@example.com' });
 });
+
+it('derives the key of a new row from its fields, and refuses an edit of them', async () => {
+  const { db, ui } = await start();
+  const rooms = await db.define('rooms', { key: ['tenant', 'id'] });
+  const place: Place = { path: ['rooms'], keyEncoding: 'ordered', valueEncoding: 'object' };
+  const add = (text: string) => ui.call('save', { place, row: { key: '' }, value: { form: 'tagged', text } });
+  const { id } = await add('{"tenant":"a","id":7}');
+  expect(rooms.get(['a', 7])).toEqual({ tenant: 'a', id: 7 });
+  await expect(add('{"tenant":"a","id":7}')).rejects.toThrow('A row with this key exists');
+  await expect(add('{"tenant":"a"}')).rejects.toThrow('the key field "id" is missing');
+  const { revision } = (await ui.call('row', { place, id }))!;
+  const value = { form: 'tagged', text: '{"tenant":"b","id":7}' } as const;
+  await expect(ui.call('save', { place, row: { id, revision }, value })).rejects.toThrow('does not match the key');
+});

@@ -201,10 +201,10 @@ export async function declared(db: Db, client: ClusterClient, either: Database) 
   });
   const row = { tenant: 't', room: 'r', start: new Date(0) };
   typeOf(await bookings.insert(row, { ttlMs: 5 })).is<Booking>(true);
-  typeOf(bookings.byRoom.get(['t', 'r', row.start])?.key).is<[string, number] | undefined>(true);
+  typeOf(bookings.byRoom.get(['t', 'r', row.start])?.key).is<readonly [string, number] | undefined>(true);
   bookings.page({ prefix: ['t'] });
-  bookings satisfies DefinedCollection<[string, number], Booking>;
-  bookings satisfies IndexedCollection<[string, number], Booking, { byCode: readonly [string] }>;
+  bookings satisfies DefinedCollection<readonly [string, number], Booking>;
+  bookings satisfies IndexedCollection<readonly [string, number], Booking, { byCode: readonly [string] }>;
   typeOf(db.begin().in(bookings).byGuest.get(['a'])?.value).is<Booking | undefined>(true);
   typeOf(await bookings.transaction((txn) => txn.byCode.get(['c'])?.value ?? txn.insert(row))).is<Booking>(true);
   await db.batch([{ type: 'del', in: bookings, key: ['t', 1] }]);
@@ -221,6 +221,12 @@ export async function declared(db: Db, client: ClusterClient, either: Database) 
   });
   typeOf((await notes.byText.get(['a']))?.key).is<UserId | undefined>(true);
   await db.define<[string, number], Booking>('a', { key: ['tenant', 'id'], indexes: { byRoom: ['room'] } });
+  const owned = await db.define('c', {
+    schema: rowType<{ owner: string }>(),
+    key: ['owner'],
+    indexes: { byOwner: ['owner'] },
+  });
+  typeOf(await byOwner(owned)).is<{ owner: string } | undefined>(true);
   const untyped = await db.define('b', { key: ['a', 'b'], indexes: { byC: ['c.d'] } });
   untyped.byC.get([5]);
   untyped.get(['a', 5]);
@@ -253,6 +259,7 @@ export async function byOwner<K, V extends { owner: string }>(rows: DefinedColle
 
 export function handlers(error: unknown, known: NokvError): unknown {
   if (hasCode(error, 'NOKV_INVALID')) return error.details['option'];
+  if (hasCode(error, 'NOKV_BUSY') && error.outcome === 'none') return error.details.backoffMs * 2;
   if (hasCode(error, 'NOKV_DUPLICATE')) return error.details.index.length;
   return hasCode(known, 'NOKV_BUSY') || hasCode(known, 'NOKV_DUPLICATE') ? known.outcome : known.message;
 }

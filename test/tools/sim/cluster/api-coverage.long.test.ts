@@ -63,6 +63,8 @@ const OF_VIEWS = [
 ];
 /** Only an import calls this internal member. test/commands/cluster runs imports on a real cluster. */
 const OF_IMPORTS = ['ClusterClient.getEntries'];
+/** These methods only run the iterator of their scan, which the workloads use. */
+const OF_ITERATORS = ['ClusterScan.toArray', 'TransactionScan.toArray'];
 /**
  * The test stops as soon as every method has been called. The first two seeds are cheap, and have nearly all workloads.
  */
@@ -96,7 +98,7 @@ it('has a workload for every public call of the client', async () => {
       .map((key) => spyOn(prototype, key, `${name}.${String(key)}`, unused)),
   );
   try {
-    const exempt = [...INTERNAL, ...OF_INDEXES, ...OF_LISTS, ...OF_VIEWS, ...OF_IMPORTS];
+    const exempt = [...INTERNAL, ...OF_INDEXES, ...OF_LISTS, ...OF_VIEWS, ...OF_IMPORTS, ...OF_ITERATORS];
     expect(exempt.filter((name) => !unused.delete(name))).toEqual([]);
     const atomic = await runSeed(ATOMIC, 1, { faults: [], stormMs: 3000 });
     expect(atomic.violation).toBeUndefined();
