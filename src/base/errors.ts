@@ -314,8 +314,6 @@ export class ClosedError extends NokvError {
 /** NOKV_BUSY: a queue is full, or writes are stalled. Retry after `details.backoffMs`. */
 export class BusyError extends NokvError {
   override readonly name = 'BusyError';
-  /** `backoffMs` is the suggested wait before a retry. */
-  declare readonly details: Details & { readonly backoffMs: number };
   /** `details.key` is set if the limit applies to a single key. */
   constructor(message: string, details: { queue: string; limit: number; backoffMs: number; key?: string }) {
     super('NOKV_BUSY', message, { details, retryable: true });

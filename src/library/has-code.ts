@@ -3,13 +3,7 @@
  * it also meets errors of other classes whose cause has the code.
  */
 
-import {
-  type BusyError,
-  type DuplicateError,
-  hasCode as hasOwnOrCause,
-  type NokvError,
-  type NokvErrorCode,
-} from '../base/errors.js';
+import { type DuplicateError, hasCode as hasOwnOrCause, type NokvError, type NokvErrorCode } from '../base/errors.js';
 
 /**
  * Returns true if the error or one of its causes has this code. The error may come from any copy or version of the
@@ -31,7 +25,5 @@ export function hasCode<Code extends NokvErrorCode | 'NOKV_DUPLICATE'>(
   return hasOwnOrCause(error, code);
 }
 
-/** Two codes have a class with typed `details`. The type `NokvErrorCode` lacks NOKV_DUPLICATE. */
-type ErrorWithCode<Code> = Code extends NokvErrorCode
-  ? (Code extends 'NOKV_BUSY' ? BusyError : NokvError) & { readonly code: Code }
-  : DuplicateError;
+/** The type `NokvErrorCode` lacks NOKV_DUPLICATE, so its class stands for that code. */
+type ErrorWithCode<Code> = Code extends NokvErrorCode ? NokvError & { readonly code: Code } : DuplicateError;

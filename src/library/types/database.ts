@@ -273,6 +273,7 @@ export interface DefinedCollection<K, V, T extends ReadTiming = ReadTiming, I = 
 /**
  * The result of `define` with the option `indexes`. `X` maps the name of each index to the tuple of the types of its
  * fields. The collection and its views in transactions have a property for each.
+ * @interface
  */
 export type IndexedCollection<K, V, X, T extends ReadTiming = ReadTiming, I = V> = DefinedCollection<
   K,

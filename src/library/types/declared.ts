@@ -43,13 +43,18 @@ export interface IndexesWhoseNamesBeginWithBy<V> {
 /** Refuses the names in `X` that do not begin with `by`. An inferred type gets no check for excess properties. */
 export type OnlyBy<X> = { readonly [N in Exclude<keyof X, `by${string}`>]: never };
 
-/** For each index that `X` declares, the tuple of the values by which it finds rows. */
-export type DeclaredValues<V, X> = {
-  readonly [N in keyof X]: X[N] extends readonly unknown[]
-    ? FieldValues<V, X[N]>
-    : X[N] extends { readonly fields: infer F extends readonly unknown[] }
-      ? X[N] extends { readonly sparse: true }
-        ? SparseValues<V, F>
-        : FieldValues<V, F>
-      : never;
-};
+/**
+ * For each index that `X` declares, the tuple of the values by which it finds rows.
+ * The condition keeps the name of this type out of the declarations of an application.
+ */
+export type DeclaredValues<V, X> = X extends unknown
+  ? {
+      readonly [N in keyof X]: X[N] extends readonly unknown[]
+        ? FieldValues<V, X[N]>
+        : X[N] extends { readonly fields: infer F extends readonly unknown[] }
+          ? X[N] extends { readonly sparse: true }
+            ? SparseValues<V, F>
+            : FieldValues<V, F>
+          : never;
+    }
+  : never;

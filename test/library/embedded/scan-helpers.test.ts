@@ -12,7 +12,7 @@ it('gives every kind of scan all helpers of the runtime, which close it', async 
   await Promise.all(Array.from({ length: ROWS }, (_, id) => Promise.all([rows.insert({ id }), db.put(`${id}`, 'v')])));
   const helpers = Object.getOwnPropertyNames(Iterator.prototype);
   using txn = db.begin();
-  for (const source of [db, rows, rows.byId, txn, txn.in(rows), txn.in(rows).byId]) {
+  for (const source of [db, rows, rows.byId, txn, txn.in(rows), txn.in(rows).byId] as { scan(): unknown }[]) {
     const scan = (): Scan<unknown, unknown> => source.scan() as Scan<unknown, unknown>;
     const afterUse = (use: (own: Scan<unknown, unknown>) => unknown): unknown[] => {
       const own = scan();

@@ -259,7 +259,7 @@ export async function byOwner<K, V extends { owner: string }>(rows: DefinedColle
 
 export function handlers(error: unknown, known: NokvError): unknown {
   if (hasCode(error, 'NOKV_INVALID')) return error.details['option'];
-  if (hasCode(error, 'NOKV_BUSY') && error.outcome === 'none') return error.details.backoffMs * 2;
+  if (hasCode(error, 'NOKV_BUSY') && error.outcome === 'none') return Number(error.details.backoffMs ?? 100);
   if (hasCode(error, 'NOKV_DUPLICATE')) return error.details.index.length;
   return hasCode(known, 'NOKV_BUSY') || hasCode(known, 'NOKV_DUPLICATE') ? known.outcome : known.message;
 }

@@ -223,7 +223,7 @@ export class CollectionTable implements Table {
   derivedId(content: Uint8Array): Uint8Array | undefined {
     const keys = this.#defined?.keys;
     if (keys?.ownKey === undefined) return undefined;
-    const row = keys.format.valueFrom(this.view.storedValue(content, Buffer.from('(new)')), undefined);
+    const row = keys.format.valueFrom(this.view.storedValue(content, Buffer.from('"(new)"')), undefined);
     return this.idOf({ key: keys.format.pooledKeyOf(keys.ownKey.of(row)) });
   }
 
