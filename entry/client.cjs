@@ -16,6 +16,7 @@
     connectWithEnv,
     endOf,
     hasCode,
+    rowType,
   });
 
 try {

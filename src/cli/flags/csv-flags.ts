@@ -27,7 +27,8 @@ const JSON_HINT =
 const fieldFlags = inGroup(GROUP, {
   'key-column': string({
     description:
-      'column or JSON field that holds the keys; repeat it for a tuple, with --key-encoding ordered (default: the key that the collection is defined with, or key)',
+      'column or JSON field that holds the keys; repeat it for a tuple, with --key-encoding ordered ' +
+      '(default: the key that the collection is defined with, or key)',
     env: 'NOKV_KEY_COLUMN',
     helpValue: 'NAME',
     multiple: true,

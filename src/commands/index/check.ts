@@ -26,7 +26,8 @@ export default class IndexCheckCommand extends InspectingCommand<typeof IndexChe
   static override summary = 'Compare the indexes of defined collections with their rows.';
   static override description =
     'The command reads one snapshot of each collection, and writes nothing. It counts the rows that lack their entry, and the entries ' +
-    'that match no row. It exits with status 4 if it finds any, if an index is stale, if a row contradicts its key, or if a plain collection with the same name has ' +
+    'that match no row. It exits with status 4 if it finds any, if an index is stale, if a row contradicts its key, ' +
+    'or if a plain collection with the same name has ' +
     'rows. An index with an unfinished backfill shows counts only if it serves reads and differs from its rows. ' +
     'A workdir is opened read-only, so it may be in use.';
   static override examples = [

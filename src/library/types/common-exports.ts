@@ -27,7 +27,7 @@ export {
 export { endOf, type PrefixEnd, type TupleEnd } from '../../base/prefix-end.js';
 export type { Change, DeleteChange, PutChange } from '../../base/rows/change.js';
 export type { ModifyOptions, TxnModifyOptions } from '../../engine/concurrency/modify.js';
-export { hasCode } from '../has-code.js';
+export { hasCode } from './has-code.js';
 export { rowType } from '../indexes/row-type.js';
 export type { SchemaInput, SchemaOutput, StandardSchema } from '../indexes/standard-schema.js';
 export type {

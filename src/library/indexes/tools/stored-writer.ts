@@ -33,7 +33,8 @@ export interface StoredChange {
 }
 
 /**
- * An error says why an index or the key of the definition has refused the row. `changed` means that the row has failed the test of `areUnchanged`.
+ * An error says why an index or the key of the definition has refused the row.
+ * `changed` means that the row has failed the test of `areUnchanged`.
  */
 export type Outcome = 'written' | 'changed' | Error;
 
