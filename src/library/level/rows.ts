@@ -128,7 +128,6 @@ export class Rows<T> implements Items<T> {
   #open({ reverse, limit: _, ...bounds }: Range): Scan {
     const { keysOnly, isCopied } = this.#options;
     const snapshot = this.#snapshot;
-    // oxlint-disable-next-line typescript/no-unsafe-class-instance-assignment -- a scan without encodings is the engine's own
     return this.#db.scan({ ...bounds, reverse, keysOnly, snapshot, reuse: isCopied }) as unknown as Scan;
   }
 

@@ -206,6 +206,7 @@ export interface DefineCalls<T extends ReadTiming> {
     const KE extends EncodingName | undefined | Encoding = Encoding,
     S extends StandardSchema = Schema & StandardSchema,
     const F extends KeyOption<SchemaOutput<S>> | undefined = undefined,
+    // oxlint-disable-next-line typescript/no-generated-empty-object-type -- without the option, there are no indexes
     const X extends IndexesWhoseNamesBeginWithBy<SchemaOutput<S>> = Record<never, never>,
   >(
     name: NameIf<Encoding, EncodingName | undefined, EncodingNameOrGiveBothKeyAndRowType> &

@@ -3,7 +3,12 @@
  * it also meets errors of other classes whose cause has the code.
  */
 
-import { type DuplicateError, hasCode as hasOwnOrCause, type NokvError, type NokvErrorCode } from '../../base/errors.js';
+import {
+  type DuplicateError,
+  hasCode as hasOwnOrCause,
+  type NokvError,
+  type NokvErrorCode,
+} from '../../base/errors.js';
 
 /**
  * Returns true if the error or one of its causes has this code. The error may come from any copy or version of the

@@ -32,7 +32,9 @@ it('gives every kind of scan all helpers of the runtime, which close it', async 
     ).toEqual([[0, 1], undefined]);
     expect(afterUse((own) => own.some(() => true))).toEqual([true, undefined]);
     expect(afterUse((own) => own.filter(() => true)[Symbol.dispose]())).toEqual([undefined, undefined]);
-    expect(afterUse((own) => expect(() => own.forEach(() => JSON.parse(''))).toThrow(SyntaxError))[1]).toBeUndefined();
+    expect(
+      afterUse((own) => expect(() => own.forEach(() => void JSON.parse(''))).toThrow(SyntaxError))[1],
+    ).toBeUndefined();
     expect(afterUse((own) => own.take(2).length)).toEqual([2, expect.anything()]);
   }
   const keys = db

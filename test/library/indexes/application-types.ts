@@ -210,8 +210,8 @@ export async function declared(db: Db, client: ClusterClient, either: Database) 
   await db.batch([{ type: 'del', in: bookings, key: ['t', 1] }]);
   const users = await either.define('users', { schema: User, key: 'email' });
   users satisfies DefinedCollection<string, User>;
-  await users.transaction(async (txn) => {
-    typeOf((await txn.in(bookings).byCode.get(['c']))?.value).is<Booking | undefined>(true);
+  await users.transaction((txn) => {
+    typeOf(txn.in(bookings).byCode.get(['c'])?.value).is<Booking | undefined>(true);
     txn.in(bookings).insert(row);
   });
   const notes = await client.define('notes', {
@@ -240,7 +240,7 @@ export async function declared(db: Db, client: ClusterClient, either: Database) 
   // @ts-expect-error IndexesWhoseNamesBeginWithBy
   await db.define('a', { schema: Booking, indexes: { room: ['room'] } });
   // @ts-expect-error Property 'byRom' does not exist
-  bookings.byRom.get(['t']);
+  void bookings.byRom;
   // @ts-expect-error Type 'string' is not assignable to type 'number'
   bookings.get(['t', '1']);
   // @ts-expect-error Type 'null' is not assignable to type 'string'
