@@ -108,5 +108,5 @@ export function modifyRow<X>(
   const { durability, retries, timeoutMs } = options;
   const isUsual = durability === undefined && retries === undefined && timeoutMs === undefined;
   const run = isUsual && lone !== undefined ? { [LONE]: lone } : { durability, retries, timeoutMs };
-  return transact(body, run as ModifyOptions);
+  return transact(body, run);
 }

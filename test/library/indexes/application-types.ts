@@ -240,7 +240,7 @@ export async function declared(db: Db, client: ClusterClient, either: Database) 
   // @ts-expect-error IndexesWhoseNamesBeginWithBy
   await db.define('a', { schema: Booking, indexes: { room: ['room'] } });
   // @ts-expect-error Property 'byRom' does not exist
-  void bookings.byRom;
+  typeOf(bookings.byRom);
   // @ts-expect-error Type 'string' is not assignable to type 'number'
   bookings.get(['t', '1']);
   // @ts-expect-error Type 'null' is not assignable to type 'string'
