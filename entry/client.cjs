@@ -18,6 +18,7 @@
     hasCode,
     isNull,
     range,
+    rowType,
   });
 
 try {

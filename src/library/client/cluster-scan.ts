@@ -19,6 +19,7 @@ import { MIB } from '../../base/limits.js';
 import { settleLayout } from '../../base/object-layout.js';
 import { FAMILY_LOCK } from '../../base/rows/family-bytes.js';
 import type { ForeignRows, KeySpan } from '../../base/rows/foreign-keys.js';
+import { arrayOf } from '../../base/rows/scan-helpers.js';
 import type { SimulationHooks } from '../../base/simulation.js';
 import type { Result } from '../../cluster/rpc/messages/calls.js';
 import type { FoundRow, ReadSnapshot, ScanCall } from '../../cluster/rpc/messages/kv.js';
@@ -180,6 +181,10 @@ export class ClusterScan implements AsyncIterable<Row> {
   /** Makes the scan skip the rows of collections and locks. Requires that no row has been read. @internal */
   hideForeign(foreign: RemoteForeignRows): void {
     this.#foreign = foreign;
+  }
+
+  toArray(): Promise<Row[]> {
+    return arrayOf(this);
   }
 
   /** Makes the scan usable in `for await`. Leaving the loop ends the scan. */

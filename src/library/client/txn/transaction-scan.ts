@@ -11,6 +11,7 @@ import { andThen } from '../../../base/awaitable.js';
 import { compareArrays, detach } from '../../../base/bytes/bytes.js';
 import { containsKey, isEmptyRange, successorOf, type UserRange } from '../../../base/key-range.js';
 import type { KeySpan } from '../../../base/rows/foreign-keys.js';
+import { arrayOf } from '../../../base/rows/scan-helpers.js';
 import { keyAfter } from '../../../engine/key-range.js';
 import { type ClusterScan, rangeFrom, type RemoteForeignRows, type Row, type ScanPlan } from '../cluster-scan.js';
 import { type OwnWrite, rowAfter } from './own-write.js';
@@ -230,6 +231,10 @@ export class TransactionScan implements AsyncIterable<Row> {
       throw error;
     }
     return rows;
+  }
+
+  toArray(): Promise<Row[]> {
+    return arrayOf(this);
   }
 
   async *[Symbol.asyncIterator](): AsyncIterator<Row, void, void> {

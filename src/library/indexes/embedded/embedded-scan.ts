@@ -5,6 +5,7 @@
 
 import { checkNumeric } from '../../../base/arguments/early-checks.js';
 import { andThen, type Awaitable } from '../../../base/awaitable.js';
+import { addIteratorHelpers } from '../../../base/rows/scan-helpers.js';
 import type { Core } from '../../../engine/core/core.js';
 import type { Row as EngineRow } from '../../../engine/read/row.js';
 import { AsyncRowIterator, RowIterator } from '../../../engine/read/scan-iterators.js';
@@ -31,6 +32,10 @@ export class EmbeddedIndexScan implements Iterable<IndexRow>, AsyncIterable<Inde
    * range.
    */
   #failure: { readonly error: unknown } | undefined;
+
+  static {
+    addIteratorHelpers(this);
+  }
 
   /** The scan closes `snapshot` when it ends. */
   constructor(core: Core, source: EntryScan, reads: PinnedReads, limit: number, snapshot?: { close(): void }) {

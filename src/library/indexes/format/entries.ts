@@ -42,7 +42,7 @@ export type Entries = readonly Entry[];
 type Fault = 'entry' | 'count' | 'size';
 
 /** Stands for the value of a row that cannot be decoded. Such a row has no entries. */
-const UNREADABLE = Symbol('unreadable');
+export const UNREADABLE = Symbol('unreadable');
 
 /** Stands for a field whose path leads into the elements of an array. */
 const INSIDE_ARRAY = Object.freeze({});
