@@ -26,6 +26,7 @@ import { isRedisView, openAppView, openRowCodec, PLAIN_VIEW } from '../tools/dec
 import { namesNothing, withEncodings } from '../tools/decoded-rows/recorded-encodings.js';
 import { isWholeFamily, withCollections } from '../tools/export/export-collections.js';
 import { createExportFile } from '../tools/export/export-file.js';
+import { firstLineOf, StoredVersions } from '../tools/export/export-versions.js';
 import { type ExportSource, openSnapshot } from '../tools/export/open-snapshot.js';
 import { CSV_NAME } from '../tools/json-lines/import-format.js';
 import { encodeRow } from '../tools/json-lines/row-line.js';
@@ -112,6 +113,10 @@ export default class Export extends BaseCommand<typeof Export> {
   #view: AppView = PLAIN_VIEW;
   /** The flags, with the stored encodings once the definition of the collection has been read. */
   #known!: Export['flags'] & ViewFlags;
+  /** The line that states the version of the collection that the flags name. */
+  #firstLine: string | undefined;
+  /** Only an export of stored keys has this object. */
+  #versions: StoredVersions | undefined;
 
   override async run(): Promise<ExportSummary | undefined> {
     const out = this.#outFile();
@@ -216,8 +221,12 @@ export default class Export extends BaseCommand<typeof Export> {
   }
 
   /** An export without a collection and without encodings holds all stored keys, whatever the root has recorded. */
-  #withEncodings(source: DefinitionSource): Promise<Export['flags']> {
-    return namesNothing(this.flags) ? Promise.resolve(this.flags) : withEncodings(source, this.flags);
+  async #withEncodings(source: DefinitionSource): Promise<Export['flags']> {
+    const flags = namesNothing(this.flags) ? this.flags : await withEncodings(source, this.flags);
+    this.#firstLine = firstLineOf(flags);
+    const hasStoredKeys = this.#view.isPlain && flags['column-family'] === 'default';
+    this.#versions = hasStoredKeys ? new StoredVersions(source) : undefined;
+    return flags;
   }
 
   /** Reads the encodings of the collection from a salvage of its own, for the same reason. */
@@ -307,13 +316,19 @@ export default class Export extends BaseCommand<typeof Export> {
     const copy = async (update: (rows: number) => void): Promise<number | undefined> => {
       const limiter = rateLimiterOf(flags['rate-limit']);
       let rows = 0;
+      if (this.#firstLine !== undefined && !(await print(this.#firstLine))) return undefined;
       for await (const page of pages) {
         await limiter.take(
           page.reduce((sum, { key, value }) => sum + key.length + value.length, 0),
           signal,
         );
         update(rows);
-        for (const row of page) if (!(await print(encodeRow(row)))) return undefined;
+        const stated = await this.#versions?.linesIn(page);
+        for (const row of page) {
+          const before = stated?.get(row);
+          if (before !== undefined && !(await print(before))) return undefined;
+          if (!(await print(encodeRow(row)))) return undefined;
+        }
         rows += page.length;
       }
       return rows;

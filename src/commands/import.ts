@@ -1,5 +1,5 @@
 import { string } from '@oclif/core/args';
-import { boolean, option } from '@oclif/core/flags';
+import { boolean, integer, option } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
 import { formatBytes, formatCount, formatCountOf, formatDuration } from '../base/text/units.js';
 import { BaseCommand } from '../cli/command/base-command.js';
@@ -86,6 +86,8 @@ export default class Import extends BaseCommand<typeof Import> {
     'indexes. Duplicates are left out and listed, and the command then fails, unless you give --skip-bad.\n\n' +
     'An import into a defined collection maintains its indexes. A duplicate in a unique index stops it with status 9 and its line ' +
     'number, unless --skip-bad leaves out the line.\n\n' +
+    'The rows must have the version of their collection. An export states its version, and any other file needs --row-version ' +
+    'if the collection has been upgraded.\n\n' +
     'For millions of rows, `nokv sst build` and `nokv sst ingest` are faster and need no compaction afterwards.';
   static override examples = [
     '<%= config.bin %> import rows.jsonl --workdir ./data',
@@ -148,6 +150,11 @@ export default class Import extends BaseCommand<typeof Import> {
       description:
         'with --collection, check the file as the import would, and count new and replaced rows, but write nothing',
       env: 'NOKV_IMPORT_DRY_RUN',
+    }),
+    'row-version': integer({
+      description: 'the version of the rows in a file that states none; it must be that of the collection (default 1)',
+      env: 'NOKV_IMPORT_ROW_VERSION',
+      min: 1,
     }),
     ...encodingFlags,
     'assume-plain': assumePlainFlag,
@@ -279,6 +286,7 @@ export default class Import extends BaseCommand<typeof Import> {
       openPlace,
       source: name,
       isExport,
+      rowVersion: flags['row-version'],
       isSkippingBad: flags['skip-bad'],
       signal: this.signal,
       onLeftOut: (line, problem) => this.caution(`left out line ${line}: ${problem}`),

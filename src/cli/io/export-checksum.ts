@@ -24,7 +24,10 @@ const SUFFIX = '.checksum';
 const FOREIGN_CHECKSUM = /^\s*\w/;
 
 /** Passes the line that an export would have written for each row of a text to `onLine`. */
-type CanonicalLines = (text: AsyncIterable<Uint8Array>, onLine: (line: string | Uint8Array) => void) => Promise<void>;
+type CanonicalLines = (
+  text: AsyncIterable<Uint8Array>,
+  onLine: (line: string | Uint8Array, isRow: boolean) => void,
+) => Promise<void>;
 
 /** The encodings under which a file holds its keys and values as JSON. A part that is text or bytes has no entry. */
 export interface JsonEncodings {
@@ -129,9 +132,9 @@ async function* withProgress(chunks: AsyncIterable<Uint8Array>, isQuiet: boolean
 async function checksumOfRows(text: AsyncIterable<Uint8Array>, canonicalLines: CanonicalLines): Promise<Checksum> {
   const hash = createHash('sha256');
   let rows = 0;
-  await canonicalLines(text, (line) => {
+  await canonicalLines(text, (line, isRow) => {
     hash.update(line).update('\n');
-    rows++;
+    if (isRow) rows++;
   });
   return { rows, sha256: hash.digest('hex') };
 }

@@ -519,7 +519,7 @@ export class ClusterClient {
   /** The part of the host of defined collections that involves no encodings. @internal */
   get byteIndexHost(): Pick<
     IndexHost,
-    'env' | 'isEmbedded' | 'open' | 'store' | 'database' | 'strictTimeoutMs' | 'unheldReads'
+    'env' | 'isEmbedded' | 'open' | 'store' | 'database' | 'strictTimeoutMs' | 'unheldReads' | 'regionOf'
   > {
     const store = this as unknown as IndexHost['store'];
     return {
@@ -533,6 +533,7 @@ export class ClusterClient {
           { ...this.#host, hold: () => undefined },
           beginOptionsOf({ readOnly: true }, 'snapshot'),
         ),
+      regionOf: (key) => this.#calls.regionOf(key),
       strictTimeoutMs: this.#calls.strictTimeoutMs,
     };
   }

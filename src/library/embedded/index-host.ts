@@ -75,6 +75,18 @@ export function indexHostOf(db: ViewedDb, prefix: Uint8Array, viewOf: (format: R
       pinReads: (transaction, rows) => pinReads(db, transaction as unknown as Transaction, rows),
       scanRows: (...args) => new EmbeddedIndexScan(db.parts.core, ...args),
       loneAttempt: () => new LoneTransaction(db.parts),
+      whenChanged: (run) => {
+        const { parts } = db;
+        // A weak map does not keep old memtables alive.
+        const passed = new WeakMap<object, number>();
+        return () => {
+          const state = parts.state();
+          const seq = parts.visibleSeq();
+          if (state !== undefined && passed.get(state) === seq) return;
+          run();
+          if (state !== undefined) passed.set(state, seq);
+        };
+      },
       newWrites: () => new EmbeddedWrites(db.parts),
     },
     database: db.parts.core,

@@ -28,6 +28,7 @@ import {
   VALUE_ENCODINGS,
 } from './format/definition.js';
 import { definitionKeyOf, ENTRIES_NAME, META_NAME, ROWS_NAME } from './format/layout.js';
+import { otherVersion, unfinishedUpgrade, versionOf } from './format/row-version.js';
 import type { ByteReads, ByteTransaction, IndexHost, RunOptions } from './host.js';
 import type { StandardSchema } from './standard-schema.js';
 import type { SeenClaims } from './write/claim-filter.js';
@@ -73,7 +74,7 @@ export class CollectionLayout {
   readonly definitionKey: Uint8Array;
   /** The prefix and the encodings of the rows. */
   readonly format: RowFormat;
-  /** Identifies the collection and its encodings, also to the owner of a shared database. */
+  /** Identifies the collection and its form, also to the owner of a shared database. */
   readonly description: string;
   /** The cache of row-claims.ts. It is freed when this handle reads another definition. */
   seenClaims: SeenClaims | undefined = undefined;
@@ -94,7 +95,9 @@ export class CollectionLayout {
     this.encodings = { keyEncoding, valueEncoding };
     this.form = { keyEncoding, valueEncoding, key, version };
     this.plainPrefix = collectionPrefix(parent, name);
-    this.description = JSON.stringify([idOf(parent), name, keyEncoding, valueEncoding]);
+    // An owner of release 0.10.0 knows only the short description.
+    const rest = key === undefined && version === undefined ? [] : [{ key, version }];
+    this.description = JSON.stringify([idOf(parent), name, keyEncoding, valueEncoding, ...rest]);
     this.definitionKey = definitionKeyOf(this.plainPrefix);
     this.format = BYTE_ROWS.with(this.encodings, collectionPrefix(this.plainPrefix, ROWS_NAME));
   }
@@ -102,11 +105,14 @@ export class CollectionLayout {
   /** The inverse of `description`. Returns undefined if the text is malformed. */
   static describedBy(description: string): CollectionLayout | undefined {
     try {
-      const [parent, name, keyEncoding, valueEncoding] = JSON.parse(description) as unknown[];
+      const [parent, name, keyEncoding, valueEncoding, rest = {}] = JSON.parse(description) as unknown[];
       if (typeof parent !== 'string' || parent.length > KEY_BYTES_MAX) return undefined;
       if (!KEY_ENCODINGS.includes(keyEncoding) || !VALUE_ENCODINGS.includes(valueEncoding)) return undefined;
-      const encodings = { keyEncoding, valueEncoding } as Encodings;
-      const layout = new CollectionLayout(Buffer.from(parent, 'latin1'), name as string, encodings);
+      const { key, version } = rest as RowForm;
+      if (key !== undefined && ![key].flat().every((field) => typeof field === 'string')) return undefined;
+      if (version !== undefined && !Number.isSafeInteger(version)) return undefined;
+      const form = { keyEncoding, valueEncoding, key, version } as RowForm;
+      const layout = new CollectionLayout(Buffer.from(parent, 'latin1'), name as string, form);
       return layout.description === description ? layout : undefined;
     } catch {
       return undefined;
@@ -131,7 +137,7 @@ export class CollectionLayout {
     return this.format.nameOf(stored) ?? idOf(stored.subarray(this.format.prefix.length));
   }
 
-  /** Decodes a stored definition, and checks that it still has the encodings of this handle. */
+  /** Decodes a stored definition, and checks that it still has the form of this handle. */
   definitionOf(bytes: Uint8Array | undefined): Definition {
     const what = `Cannot use collection "${this.name}"`;
     const details = { collection: this.name };
@@ -142,6 +148,7 @@ export class CollectionLayout {
       });
     }
     const definition = decodeDefinition(bytes, this.name);
+    if (definition.version !== this.form.version) throw otherVersion(this.name, definition, versionOf(this.form));
     this.arrayIndexes = definition.indexes.filter(({ each }) => each !== undefined).length;
     const { keyEncoding, valueEncoding } = definition;
     if (keyEncoding === this.encodings.keyEncoding && valueEncoding === this.encodings.valueEncoding) return definition;
@@ -162,6 +169,7 @@ export class CollectionLayout {
     if (bytes !== undefined && known !== undefined && Buffer.compare(bytes, known) === 0) return this.#indexes;
     const definition = this.definitionOf(bytes);
     if (definition.isAdopting) throw unfinishedAdoption(this.name);
+    if (definition.upgrading !== undefined) throw unfinishedUpgrade(this.name, definition);
     this.#indexes = definition.indexes.map((index, at) => this.#prepare(definition, index, index.id, at));
     let rank = 0;
     this.#maintained = definition.indexes.flatMap((index) =>

@@ -10,6 +10,7 @@ import { IN_METADATA } from '../../base/rows/metadata-key.js';
 import { BYTE_ROWS } from '../encoding/call-options.js';
 import { decodeRecord, mustMatchRecord, recordKeyOf } from '../encoding/encoding-record.js';
 import { CollectionKeys, unfinishedAdoption } from './collection-keys.js';
+import { checkedVersion, mustAllowVersion, throwIndexFailure, withVersion } from './define-version.js';
 import { DefinedRows, shapeOf } from './defined-rows.js';
 import {
   decodeDefinition,
@@ -38,11 +39,15 @@ const DEFAULT_KEY_ENCODING = 'ordered';
 export async function define(host: IndexHost, name: string, options: AnyDefineOptions = {}): Promise<DefinedRows> {
   checkOptions(options);
   const { keyEncoding, valueEncoding, adopt: mayAdopt = false, schema, key } = options;
-  const request = { keyEncoding, valueEncoding, key, mayAdopt };
+  const shapes = Object.entries(options.indexes ?? {}).map(([indexName, given]) =>
+    shapeOf(indexName, 'fields' in given ? given : { fields: given }),
+  );
+  const request = { keyEncoding, valueEncoding, key, version: checkedVersion(options), mayAdopt };
   const unknown = new CollectionKeys(host, name, encodingsOf(request, NO_ENCODINGS));
   const found = await unknown.read((transaction) => inspect(unknown, transaction, request));
   let { definition } = found;
   if (!found.isStored) {
+    await mustAllowVersion(host, name, request.version);
     const proposed = new CollectionKeys(host, name, await newEncodingsOf(unknown, request));
     if (definition.isAdopting) await mustBeAdoptable(proposed, options);
     definition = await proposed.transaction(async (transaction) => {
@@ -55,16 +60,17 @@ export async function define(host: IndexHost, name: string, options: AnyDefineOp
       return now.definition;
     }, OWN_SYNC);
   }
+  const adoptFirst = (form: RowForm): Promise<void> => adopt(new CollectionKeys(host, name, form), options);
+  definition = await withVersion(host, name, definition, { options, key, shapes, adopt: adoptFirst });
   // Only now are the encodings certain, because another program may have stored its definition first.
   const keys = new CollectionKeys(host, name, definition, schema);
   if (definition.isAdopting) await adopt(keys, options);
   await resumeSweep(keys, definition);
   const collection = new DefinedRows(keys);
-  for (const [indexName, given] of Object.entries(options.indexes ?? {})) {
-    const shape = shapeOf(indexName, 'fields' in given ? given : { fields: given });
-    await ensureIndex(keys, shape, options);
+  for (const shape of shapes) {
+    await ensureIndex(keys, shape, options).catch((error: unknown) => throwIndexFailure(keys, error));
     keys.declared = [...keys.declared, shape];
-    Object.assign(collection, { [indexName]: new IndexReader(keys, shape) });
+    Object.assign(collection, { [shape.name]: new IndexReader(keys, shape) });
   }
   return collection;
 }
@@ -74,6 +80,7 @@ interface Request {
   readonly keyEncoding: Encodings['keyEncoding'] | undefined;
   readonly valueEncoding: Encodings['valueEncoding'] | undefined;
   readonly key: RowForm['key'];
+  readonly version: RowForm['version'];
   readonly mayAdopt: boolean;
 }
 
@@ -103,7 +110,7 @@ function checkOptions(options: AnyDefineOptions): void {
   if ('~standard' in Object(options)) {
     throw typeError('Cannot define: pass the schema as an option, as in { schema: User }');
   }
-  checkStepOptions(options, 'keyEncoding', 'valueEncoding', 'adopt', 'schema', 'key', 'indexes');
+  checkStepOptions(options, 'keyEncoding', 'valueEncoding', 'adopt', 'schema', 'key', 'indexes', 'version', 'upgrade');
   const { keyEncoding, valueEncoding, adopt: mayAdopt = false, schema } = options;
   if (schema !== undefined) checkSchema(schema);
   if (keyEncoding !== undefined && !KEY_ENCODINGS.includes(keyEncoding)) {
@@ -135,7 +142,8 @@ async function inspect(
   const bytes = await reads.get(keys.definitionKey);
   const hasPlainRows = await hasRows(reads, keys.plainPrefix);
   if (bytes !== undefined) {
-    const expected = encodingsOf(request, decodeDefinition(bytes, keys.name));
+    const stored = decodeDefinition(bytes, keys.name);
+    const expected = { ...encodingsOf(request, stored), version: stored.version };
     const definition = new CollectionKeys(keys.host, keys.name, expected).definitionOf(bytes);
     if (definition.isAdopting && !mayAdopt) throw unfinishedAdoption(keys.name);
     if (definition.isAdopting || !hasPlainRows) return { definition, isStored: true };
@@ -164,8 +172,10 @@ async function inspect(
   }
   const generation = keys.host.env.random.u32();
   const empty = { generation, nextId: 1, indexes: [], garbage: [], isAdopting: hasPlainRows };
+  // Adopted rows have version 1. A higher version, with its key, is then reached by an upgrade.
+  const { key, version }: Partial<Request> = hasPlainRows && request.version !== undefined ? {} : request;
   return {
-    definition: { format: DEFINITION_FORMAT, ...keys.encodings, key: request.key, ...empty },
+    definition: { format: DEFINITION_FORMAT, ...keys.encodings, key, version, ...empty },
     isStored: false,
   };
 }

@@ -1,6 +1,6 @@
 /**
- * A defined collection. Programs see it as `DefinedCollection` (library/types/database.ts). Reads of rows go straight
- * to a plain view of them.
+ * A defined collection. Programs see it as `DefinedCollection` (library/types/database.ts). Reads of rows go to a
+ * view that checks the definition (read/current-rows.ts).
  */
 
 import { durabilityOf, rejectedWith } from '../../base/arguments/checks.js';
@@ -48,7 +48,7 @@ export class DefinedRows implements DefinedPlace {
   readonly keyEncoding: string;
   readonly valueEncoding: string;
   readonly keys: CollectionKeys;
-  protected readonly currentRows: () => PlainView;
+  readonly rows: PlainView;
   /** The plain collection with the same name, which contains the nested collections. */
   readonly #parent: PlainView;
   readonly #queue: CollectionWrites;
@@ -67,13 +67,9 @@ export class DefinedRows implements DefinedPlace {
     this.keyEncoding = keys.encodings.keyEncoding;
     this.valueEncoding = keys.encodings.valueEncoding;
     this.keys = keys;
-    this.currentRows = currentRows(keys);
+    this.rows = currentRows(keys);
     this.#parent = keys.host.viewOf(BYTE_ROWS.with(keys.encodings, keys.plainPrefix));
     this.#queue = writesOf(keys);
-  }
-
-  get rows(): PlainView {
-    return this.currentRows();
   }
 
   /** Keeps a logger from walking into the memory of the database. */
@@ -94,7 +90,7 @@ export class DefinedRows implements DefinedPlace {
   }
 
   live(options: object = {}): unknown {
-    return liveRows(this.rows.liveHost, this.currentRows, options);
+    return liveRows(this.rows.liveHost, () => this.rows, options);
   }
 
   snapshot(): unknown {

@@ -180,6 +180,11 @@ export interface DirectAccess {
   scanRows(source: EntryScan, reads: PinnedReads, limit: number, snapshot?: { close(): void }): IndexScan;
   /** Returns a stand-in for the first transaction of a `modify`. */
   loneAttempt(): { promote(): void };
+  /**
+   * Returns a function that calls `run`, unless reads have seen no change of the database since a call of `run` that
+   * has returned.
+   */
+  whenChanged(run: () => void): () => void;
   /** Creates the `CollectionWrites` of one collection. */
   newWrites(): PendingWrites;
 }
@@ -237,6 +242,8 @@ export interface IndexHost {
    * needs no release.
    */
   readonly unheldReads?: () => ByteReads;
+  /** Only a cluster client has this function. It returns the region of a key by the cached routes, which may be old. */
+  readonly regionOf?: (key: Uint8Array) => number;
   /** The `timeoutMs` of a cluster client with the option `strictTimeout`. */
   readonly strictTimeoutMs?: number | undefined;
   /** Identifies the database. The handles of a shared database have the same one. */

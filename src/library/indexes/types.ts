@@ -2,6 +2,7 @@
  * The options and results of defined collections and their indexes. library/types/defined.ts declares their methods.
  */
 
+import type { Unchecked } from '../../base/unchecked.js';
 import type { EncodingName } from '../encoding/encoding.js';
 import type { StandardSchema } from './standard-schema.js';
 
@@ -23,12 +24,18 @@ export type IndexState = 'building' | 'ready' | 'rebuilding' | 'stale';
 
 /** The options of a call that walks over all rows in steps. */
 export interface StepOptions {
-  /** Stops the call before its next step. The finished steps of an adoption or a backfill are kept. */
+  /** Stops the call before its next step. The finished steps of an adoption, an upgrade or a backfill are kept. */
   readonly signal?: AbortSignal;
   /**
    * Is called after each step with the number of rows that are done. For a backfill, `index` is the name of the index.
+   * For an upgrade, `version` is the new version, and `isTrial` is true during the pass that writes nothing.
    */
-  readonly onProgress?: (progress: { readonly rows: number; readonly index?: string }) => void;
+  readonly onProgress?: (progress: {
+    readonly rows: number;
+    readonly index?: string;
+    readonly version?: number;
+    readonly isTrial?: boolean;
+  }) => void;
 }
 
 /**
@@ -53,6 +60,13 @@ export interface DefineOptions<KE = EncodingName, S = undefined> extends StepOpt
    */
   readonly schema?: S | undefined;
   /**
+   * The version of the rows that this program reads and writes. If the stored version is lower, `define` upgrades all
+   * rows. If it is higher, `define` and all calls of older handles fail with `NOKV_FORMAT`. Default: 1.
+   */
+  readonly version?: number | undefined;
+  /** The functions that upgrade one row, each under the version that it produces. */
+  readonly upgrade?: Readonly<Record<number, UpgradeFunction>> | undefined;
+  /**
    * Moves the rows of the plain collection with this name into the defined one. Stop its writers first. Default: false.
    */
   readonly adopt?: boolean;
@@ -61,6 +75,12 @@ export interface DefineOptions<KE = EncodingName, S = undefined> extends StepOpt
   /** The indexes of the collection, by name. */
   readonly indexes?: Readonly<Record<string, readonly string[] | IndexOptions>>;
 }
+
+/**
+ * Receives a row of the previous version and its key, and returns the new row. It must be synchronous. It runs several
+ * times for each row, so it must have no side effects.
+ */
+export type UpgradeFunction = (row: Unchecked, key: Unchecked) => unknown;
 
 /** The options of any call of `define`. */
 export type AnyDefineOptions = Partial<DefineOptions<EncodingName, StandardSchema>>;

@@ -28,6 +28,10 @@ export interface LiveHost {
   watch(options: object): Watch;
   /** Resolves when the visible writes are synced. A cluster lacks it, because its reads see only synced writes. */
   untilSynced?(): Promise<void> | undefined;
+  /** The host whose watches serve the lists with a filter, which hand the changed rows to code of the application. */
+  readonly forFilters?: LiveHost;
+  /** Only the lists whose hosts have the same name share a watch. */
+  readonly feedName?: string;
 }
 
 export interface WatchedRange extends UserRange {
@@ -89,7 +93,7 @@ export class SharedChange {
  */
 export function subscribe(host: LiveHost, range: WatchedRange, subscriber: Subscriber): () => void {
   const { start, end, columnFamily = 'default' } = range;
-  const name = JSON.stringify([columnFamily, start && textOf(start), end && textOf(end)]);
+  const name = JSON.stringify([host.feedName, columnFamily, start && textOf(start), end && textOf(end)]);
   const { feeds } = host.events;
   const feed =
     (feeds.get(name) as Feed | undefined) ??

@@ -118,7 +118,8 @@ export class LivePages implements LiveList<unknown, unknown> {
     const onEnd: Subscriber['onEnd'] = (failure) => this.#end(failure);
     try {
       const onChange = (change: SharedChange): void => this.#onChange(change);
-      this.#releases.push(subscribe(host, subject.rows, { onChange, onGap, onEnd }));
+      const rowsHost = filter === undefined ? host : (host.forFilters ?? host);
+      this.#releases.push(subscribe(rowsHost, subject.rows, { onChange, onGap, onEnd }));
       if (subject.definition !== undefined) {
         this.#releases.push(subscribe(host, subject.definition, { onChange: onGap, onGap, onEnd }));
       }

@@ -32,6 +32,7 @@ export type { SchemaInput, SchemaOutput, StandardSchema } from '../indexes/stand
 export type {
   CollectionCheck,
   DefineOptions,
+  UpgradeFunction,
   FieldPath,
   FieldValues,
   IndexCheck,

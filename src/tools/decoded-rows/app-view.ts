@@ -26,6 +26,10 @@ export interface EncodingFlags {
 export interface ViewFlags extends EncodingFlags {
   /** True if the user may not read the definition, so the collection counts as plain. `withDefinition` sets it. */
   readonly isDefinitionDenied?: boolean;
+  /** The version of the rows of a defined collection. `withDefinition` sets it. */
+  readonly rowVersion?: number;
+  /** The position of an unfinished upgrade. `withDefinition` sets it. */
+  readonly upgrading?: object | undefined;
   /** True if the user states that a collection is plain if its definition is denied. */
   readonly 'assume-plain'?: boolean | undefined;
   /** The recorded encodings of plain rows, if there are any. `withEncodings` sets it. */

@@ -5,6 +5,7 @@
 
 import { assert } from '../../base/assert.js';
 import type { CollectionKeys } from '../../library/indexes/collection-keys.js';
+import { versionOf } from '../../library/indexes/format/row-version.js';
 import type { ByteTransaction } from '../../library/indexes/host.js';
 import { clearRows } from '../../library/indexes/maintenance/clear.js';
 import { openDefined } from '../../library/indexes/tools/tools.js';
@@ -22,13 +23,14 @@ export class DefinedWriter {
     this.keys = keys;
   }
 
-  /** `flags` have the stored encodings. Resolves to undefined if the definition no longer has them. */
+  /** `flags` have the stored encodings and version. Resolves to undefined if the definition no longer has them. */
   static async open(store: RowStore, flags: ViewFlags): Promise<DefinedWriter | undefined> {
     const rows = await openDefined(await placeOf(store), flags.collection ?? []);
     if (
       rows === undefined ||
       rows.keyEncoding !== flags['key-encoding'] ||
-      rows.valueEncoding !== flags['value-encoding']
+      rows.valueEncoding !== flags['value-encoding'] ||
+      (flags.rowVersion !== undefined && flags.rowVersion !== versionOf(rows.keys.form))
     ) {
       return undefined;
     }

@@ -6,7 +6,7 @@
 import { hasCode, NokvError } from '../../base/errors.js';
 import type { FamilyName } from '../../engine/options.js';
 import { unfinishedAdoption } from '../../library/indexes/collection-keys.js';
-import { decodeDefinition, type Encodings } from '../../library/indexes/format/definition.js';
+import { decodeDefinition, type Definition, type Encodings } from '../../library/indexes/format/definition.js';
 import { definitionKeyOf } from '../../library/indexes/format/layout.js';
 import type { RowStore } from '../row-store/row-store.js';
 import type { ViewFlags } from './app-view.js';
@@ -35,7 +35,7 @@ interface FormatFlags extends ViewFlags {
 export async function withDefinition<F extends FormatFlags>(
   source: DefinitionSource,
   flags: F,
-): Promise<F & Pick<ViewFlags, 'isDefined' | 'isDefinitionDenied'>> {
+): Promise<F & Pick<ViewFlags, 'isDefined' | 'isDefinitionDenied' | 'rowVersion' | 'upgrading'>> {
   const { collection = [] } = flags;
   if (collection.length === 0 || flags.isDefinitionDenied === true) return flags;
   const bytes = await readDefinition(source, definitionKeyOf(prefixOfPath(collection)));
@@ -48,6 +48,8 @@ export async function withDefinition<F extends FormatFlags>(
   const { keyEncoding, valueEncoding } = definition;
   return {
     ...flags,
+    rowVersion: definition.version ?? 1,
+    upgrading: definition.upgrading,
     'key-encoding': keyEncoding,
     'value-encoding': valueEncoding,
     isDefined: true,
@@ -66,6 +68,20 @@ export async function readDefinition(
     return (await source.get(key))?.value;
   } catch (error) {
     if (hasCode(error, 'NOKV_DENIED')) return 'denied';
+    throw error;
+  }
+}
+
+/**
+ * Returns the result of `readDefinition` if it has a version above 1. The commands that list or copy all collections
+ * must not fail at a definition that they cannot read.
+ */
+export function versionedDefinitionOf(bytes: Uint8Array | 'denied' | undefined): Definition | undefined {
+  try {
+    const definition = typeof bytes === 'object' ? decodeDefinition(bytes, '') : undefined;
+    return definition?.version === undefined ? undefined : definition;
+  } catch (error) {
+    if (error instanceof NokvError) return undefined;
     throw error;
   }
 }

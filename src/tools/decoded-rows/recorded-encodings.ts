@@ -23,7 +23,7 @@ import { isRedisView, openRowCodec } from './open-view.js';
 
 const FLAG_OF = { keyEncoding: 'key-encoding', valueEncoding: 'value-encoding' } as const;
 
-type Known = Pick<ViewFlags, 'isDefined' | 'isDefinitionDenied' | 'record'>;
+type Known = Pick<ViewFlags, 'isDefined' | 'isDefinitionDenied' | 'record' | 'rowVersion' | 'upgrading'>;
 
 /**
  * Returns the flags with the encodings of the definition or of the record. The flag `bytes` overrides a record, because

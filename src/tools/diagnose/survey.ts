@@ -32,6 +32,13 @@ export interface IndexSurvey {
     readonly name: string;
     readonly state: 'building' | 'rebuilding' | 'stale';
   }[];
+  /** The collections whose upgrade has not finished. `rows` is the number of rows that have the new version. */
+  readonly upgrades?: readonly {
+    readonly collection: readonly string[];
+    readonly from: number;
+    readonly version: number;
+    readonly rows: number;
+  }[];
   /** The reasons why definitions could not be read. */
   readonly unchecked: readonly string[];
 }

@@ -23,6 +23,7 @@ const BATCH_BYTES = 64 * KIB;
 export interface CollectionImportFlags extends ViewFlags, MergeFlags {
   readonly 'dry-run'?: boolean | undefined;
   readonly 'skip-bad'?: boolean | undefined;
+  readonly 'row-version'?: number | undefined;
   readonly replace?: boolean | undefined;
   readonly allow?: readonly Allowance[] | undefined;
 }

@@ -220,7 +220,12 @@ class ImportRun {
     this.#store = store;
     this.#options = options;
     this.#write = durability === undefined ? {} : { durability };
-    this.#parse = options.parse ?? parseLine;
+    const { parse = parseLine, defined } = options;
+    this.#parse = (reader) => {
+      const row = parse(reader);
+      defined?.versions.add(row, reader);
+      return row;
+    };
     this.#positions = notes && new ImportPositionStore(notes, source + variant, columnFamily);
     this.#imported = notes && new ImportedRows(notes, columnFamily, options.nowMs, options.isImported);
     this.#held = options.isHoldingHeads === true && columnFamily === 'default' ? new HeldHeads() : undefined;

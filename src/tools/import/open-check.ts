@@ -10,6 +10,7 @@ import { BAD_LINE_FIX, ImportCheck, type RowJudge } from './import-check.js';
 import { type ImportInput, shownKey } from './import-input.js';
 import type { ImportOptions } from './import.js';
 import type { RowCheck } from './row-check.js';
+import { SourceVersions } from './source-versions.js';
 import type { DefinedImport } from './stored-key-import.js';
 
 export interface CheckedSource {
@@ -60,10 +61,15 @@ export async function openImportChecks(
   const checkOf = ({ options, table }: ImportInput, isAhead: boolean): ImportCheck => {
     const isFirstPass = isAhead || reopen === undefined;
     const judge: RowJudge | undefined = comparison && ((rows, seen) => comparison.rows.judge(rows, seen, isFirstPass));
+    const { collection, rowVersion: version, upgrading } = flags;
+    const versions = new SourceVersions(name, flags['row-version']);
     return new ImportCheck({
       source: name,
       parse: options.parse,
-      onLine: isFirstPass ? defined?.definitions.add.bind(defined.definitions) : undefined,
+      onLine: (row, reader) => {
+        if (collection !== undefined) versions.addTo(collection, { version, upgrading }, row, reader);
+        if (isFirstPass) defined?.definitions.add(row, reader);
+      },
       judge,
       allowsRepeatedKeys,
       skipsRepeats: !isFirstPass,

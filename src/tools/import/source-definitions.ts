@@ -8,6 +8,7 @@ import { isCollectionKey } from '../../library/encoding/collection-prefix.js';
 import { classifyKey } from '../../library/indexes/tools/tools.js';
 import type { LineReader } from '../json-lines/line-reader.js';
 import type { ParsedLine } from '../json-lines/parse-line.js';
+import { versionLineAt } from '../json-lines/version-line.js';
 
 export class SourceDefinitions {
   /** True if the latest line is the last line of an export, and has the number of the rows before it. */
@@ -22,10 +23,10 @@ export class SourceDefinitions {
   }
 
   /** Takes the current line of `reader`. Call it once for each line of the source, in order. */
-  add(row: ParsedLine, { bytes, start, end }: LineReader): void {
+  add(row: ParsedLine, reader: LineReader): void {
     if (typeof row !== 'object') {
-      const text = bytes.toString('utf8', start, end).trim();
-      if (text === '') return;
+      const text = reader.bytes.toString('utf8', reader.start, reader.end).trim();
+      if (text === '' || versionLineAt(reader) !== undefined) return;
       this.isWhole = (JSON.parse(text) as { rows?: unknown }).rows === this.#rows;
       this.#rows = 0;
       return;

@@ -3,7 +3,7 @@
  * (docs/internals/indexes.md).
  *
  * - If the target defines the collection, the rows go through the index layer. The entries and the definition of the
- *   source are skipped.
+ *   source are skipped. Both sides must have the same version (source-versions.ts).
  * - Otherwise all keys are copied, and the definition is held back until every batch has succeeded. It is stored with
  *   its indexes marked for a rebuild. The mark is removed once a check has passed, because the source may be partial,
  *   salvaged or edited.
@@ -37,6 +37,7 @@ import { fixedExpiry } from '../../library/indexes/write/writes.js';
 import { formatPath } from '../decoded-rows/collections.js';
 import { fieldBytes, type ParsedRow } from '../json-lines/row-line.js';
 import { SourceDefinitions } from './source-definitions.js';
+import { SourceVersions } from './source-versions.js';
 
 export interface DefinedImportOptions {
   /** Opens the target for the index layer. It is called only if the source has a collection. */
@@ -45,6 +46,8 @@ export interface DefinedImportOptions {
   readonly isSkippingBad: boolean;
   /** True if the source matches the checksum of an export. */
   readonly isExport?: boolean;
+  /** The version of the rows of a collection for which the source states none. */
+  readonly rowVersion?: number | undefined;
   readonly signal?: AbortSignal | undefined;
   /** Called for each row that an index or the encodings refuse. `problem` is a sentence. */
   readonly onLeftOut: (line: number, problem: string) => void;
@@ -79,6 +82,8 @@ export class DefinedImport {
   isBehind = false;
   /** The first pass over the source adds its lines here. */
   readonly definitions = new SourceDefinitions();
+  /** The import adds its lines here before it passes them to `lineOf`. */
+  readonly versions: SourceVersions;
   readonly #options: DefinedImportOptions;
   readonly #collections = new Map<string, Collection>();
   /** The plain collections of the current batch. */
@@ -91,6 +96,7 @@ export class DefinedImport {
 
   constructor(options: DefinedImportOptions) {
     this.#options = options;
+    this.versions = new SourceVersions(options.source, options.rowVersion);
   }
 
   /** Call it after a first pass that has written nothing. @throws (rejects) NokvError NOKV_INVALID */
@@ -128,6 +134,8 @@ export class DefinedImport {
     for (const line of lines) {
       const collection = await this.#collectionOf(line, true);
       const { kind } = line.part;
+      const { path, target } = collection;
+      if (kind === 'row' && target !== undefined) this.versions.mustFit(path, target, line.line);
       if (kind === 'definition') {
         this.#hold(collection, line);
       } else if (collection.target === undefined) {

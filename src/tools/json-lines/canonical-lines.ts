@@ -6,19 +6,22 @@
 import { LineReader } from './line-reader.js';
 import { parseLine } from './parse-line.js';
 import { encodeRow, fieldBytes, type JsonParts } from './row-line.js';
+import { encodeVersionLine, versionLineAt } from './version-line.js';
 
-/** Passes the line of each valid row to `onLine`, without its line end. */
+/** Passes the line of each valid row, and each line that states a version, to `onLine`, without its line end. */
 export async function canonicalLines(
   chunks: AsyncIterable<Uint8Array>,
-  onLine: (line: string | Uint8Array) => void,
+  onLine: (line: string | Uint8Array, isRow: boolean) => void,
   parts: JsonParts = {},
 ): Promise<void> {
   const reader = new LineReader(0, 0, 0);
   const takeLine = (): void => {
     const row = parseLine(reader, parts);
+    const stated = typeof row === 'object' ? undefined : versionLineAt(reader);
+    if (stated !== undefined) onLine(encodeVersionLine(stated), false);
     // The import itself reports a line that is no row.
     if (typeof row !== 'object' || 'problem' in row) return;
-    onLine(encodeRow({ ...row, ...parts, key: fieldBytes(row.key), value: fieldBytes(row.value) }));
+    onLine(encodeRow({ ...row, ...parts, key: fieldBytes(row.key), value: fieldBytes(row.value) }), true);
   };
   for await (const chunk of chunks) {
     reader.push(chunk);

@@ -25,6 +25,7 @@ import { KEY_BYTES_MAX, LINE_BYTES_MAX, MIB } from '../../base/limits.js';
 import { jsonErrorReason } from '../../base/text/secrets.js';
 import type { Row } from '../../engine/read/row.js';
 import { problemOfSize, propertiesOf } from './json-text.js';
+import { isVersionLine } from './version-line.js';
 
 /** Tells which parts of a row are JSON text, which a line holds as a nested value instead of as a string. */
 export interface JsonParts {
@@ -98,6 +99,7 @@ export function parseRow(
   const given = parseObject(line);
   if (typeof given === 'string') return { problem: given };
   if (given['end'] === true && !FIELDS.some((name) => name in given)) return TRAILER;
+  if ('row_version' in given && isVersionLine(given)) return TRAILER;
   for (const name in given) {
     if (!FIELDS.includes(name)) return { problem: `it has an unknown field ${shown(name)}${adviceFor(given)}` };
   }

@@ -33,6 +33,9 @@ export class Counts {
   indexChanges = 0;
   /** Comparisons of an index with a full scan. */
   indexAudits = 0;
+  /** The committed steps of upgrades and of their backfills, and the calls that were refused for their version. */
+  upgradeSteps = 0;
+  refusedVersions = 0;
   /** Seeds that ran the API workloads. */
   apiSeeds = 0;
   /** Seeds that drew their own constants and timeouts. */

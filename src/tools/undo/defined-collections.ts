@@ -5,8 +5,8 @@
  * - It is defined now: its rows go through the index layer, and its definition stays as it is.
  * - It has no definition now: its rows are written alone. The old definition follows them, with its indexes marked for
  *   a rebuild.
- * - It has been adopted or has got other encodings since: its rows are left alone, because the old ones do not fit the
- *   definition.
+ * - It has been adopted or upgraded, or has got other encodings since: its rows are left alone, because the old ones
+ *   do not fit the definition.
  */
 
 import { hasCode } from '../../base/errors.js';
@@ -24,6 +24,7 @@ import {
   withStaleIndexes,
 } from '../../library/indexes/format/definition.js';
 import { internalPrefixOf } from '../../library/indexes/format/layout.js';
+import { isSameVersion } from '../../library/indexes/format/row-version.js';
 import { DryRun } from '../../library/indexes/tools/dry-run.js';
 import { keysAt, storedDefinitions } from '../../library/indexes/tools/stored-definitions.js';
 import { type Outcome, type StoredChange, StoredWriter } from '../../library/indexes/tools/stored-writer.js';
@@ -241,9 +242,9 @@ export class DefinedUndo {
 
   async #fitsOldRows(keys: CollectionKeys, present: Definition): Promise<boolean> {
     const { calls, before } = this.#options;
-    if (present.isAdopting) return false;
+    if (present.isAdopting || present.upgrading !== undefined) return false;
     const old = await definitionAt(calls, keys, before);
-    if (old !== undefined) return !old.isAdopting && isSameEncodings(old, present);
+    if (old !== undefined) return !old.isAdopting && isSameEncodings(old, present) && isSameVersion(old, present);
     // An adoption has moved the plain rows. Deleting them here would lose them.
     return (await firstIn(calls, rangeOf(keys.plainPrefix), before)) === undefined;
   }

@@ -223,7 +223,7 @@ function testEnds(start: () => Promise<Form>): void {
     });
     // These bytes are also the JSON text of 1.
     await numbers.put('n', 49);
-    await expect(list.next()).rejects.toThrow('defined again with other encodings');
+    await expect(list.next()).rejects.toThrow('defined with other encodings');
   });
 
   testOn(start, 'comes with close, without an error', async ({ form, tickets, byOwner }) => {

@@ -7,6 +7,8 @@ function bug(name: string, file: string, search: string, replace: string): Known
   return { name: `indexes: ${name}`, scenario: 'indexes', breaks: ['indexes'], edits };
 }
 
+const upgradeBug = (...edit: Parameters<typeof bug>): KnownBug => ({ ...bug(...edit), scenario: 'upgrades' });
+
 export const INDEX_BUGS: readonly KnownBug[] = [
   bug(
     'transactions have snapshot isolation',
@@ -44,5 +46,17 @@ export const INDEX_BUGS: readonly KnownBug[] = [
     'write/row-claims.ts',
     'if (taken.size === 0) return undefined;',
     'if (taken.size >= 0) return undefined;',
+  ),
+  upgradeBug(
+    'an upgrade that continues skips a row',
+    'upgrade/upgrade.ts',
+    'for (const row of read.rows) {',
+    'for (const row of read.rows.slice(position.rows === 0 ? 0 : 1)) {',
+  ),
+  upgradeBug(
+    'a get checks the version beside its read',
+    'read/definition-check.ts',
+    'const values = await host.store.getMany(stored);\n    return { values, definition: await this.read() };',
+    'const definition = this.read();\n    const values = await host.store.getMany(stored).finally(() => definition);\n    return { values, definition: await definition };',
   ),
 ];

@@ -7,6 +7,7 @@ import { TableReader } from '../../../engine/sst/table-reader.js';
 import { classifyKey, markAfterChanges, type MarkedIndexes, markForRebuild } from '../../indexes/tools/tools.js';
 import { userRangeOf } from './encoded-range.js';
 import { collectionStartsIn, keyOfRow } from './table-collections.js';
+import { mustKeepVersions } from './table-versions.js';
 
 /**
  * Marks the indexes around an ingest. The first mark and marked-tables.ts cover a crash during the ingest. The second
@@ -23,9 +24,10 @@ export class IngestMarks {
     this.#onMarked = onMarked;
   }
 
-  /** Call it before the first row is written. */
+  /** Call it before the first row is written. @throws (rejects) as `mustKeepVersions` */
   async before(fs: Fs, paths: readonly string[]): Promise<void> {
     this.#ranges = paths.flatMap((path) => definedRangesIn(fs, path));
+    if (this.#ranges.length > 0) await mustKeepVersions(await this.#openPlace(), fs, paths);
     await this.#mark(markForRebuild);
   }
 

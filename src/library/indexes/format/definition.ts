@@ -36,7 +36,7 @@ export interface RowForm extends Encodings {
   readonly version?: number | undefined;
 }
 
-const needsFormFormat = ({ valueEncoding, key, version }: RowForm): boolean =>
+export const needsFormFormat = ({ valueEncoding, key, version }: RowForm): boolean =>
   valueEncoding === 'object' || key !== undefined || version !== undefined;
 
 /** Stands in for the encodings of a collection in calls that decode no row. Their code is always loaded. */
@@ -79,6 +79,18 @@ export interface Definition extends RowForm {
   readonly failedIds?: readonly number[] | undefined;
   /** True while the rows of the plain collection are being moved. */
   readonly isAdopting: boolean;
+  /** Present while only some of the rows have `version`. */
+  readonly upgrading?: Upgrading | undefined;
+}
+
+/** The position of an unfinished upgrade. */
+export interface Upgrading {
+  /** The version of the rows that have not been rewritten. */
+  readonly from: number;
+  /** The number of rewritten rows. */
+  readonly rows: number;
+  /** The key of the last rewritten row in Base64, without the prefix of the rows. */
+  readonly after?: string | undefined;
 }
 
 /** Chooses the oldest format that can hold the encoding and the indexes, whatever `definition.format` says. */
@@ -156,10 +168,19 @@ function isWellFormed(found: Partial<Definition>): found is Definition {
     VALUE_ENCODINGS.includes(found.valueEncoding) &&
     Number.isInteger(found.generation ?? 0) &&
     Number.isInteger(found.nextId) &&
+    hasValidVersion(found) &&
     isListOf(found.garbage, Number.isInteger) &&
     isListOf(found.failedIds ?? [], Number.isInteger) &&
     isListOf(found.indexes, (index) => isIndex(index ?? {}))
   );
+}
+
+function hasValidVersion({ version, upgrading }: Partial<Definition>): boolean {
+  if (version === undefined) return upgrading === undefined;
+  if (!Number.isSafeInteger(version) || version < 2) return false;
+  if (upgrading === undefined) return true;
+  const { from = 0, rows, after = '' } = Object(upgrading) as Partial<Upgrading>;
+  return [from, rows].every(Number.isSafeInteger) && from >= 1 && from < version && typeof after === 'string';
 }
 
 function isIndex({ name, id, previousId = 0, fields, unique, state }: Partial<StoredIndex>): boolean {

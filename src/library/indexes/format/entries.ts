@@ -42,7 +42,7 @@ export type Entries = readonly Entry[];
 type Fault = 'entry' | 'count' | 'size';
 
 /** Stands for the value of a row that cannot be decoded. Such a row has no entries. */
-const UNREADABLE = Symbol('unreadable');
+export const UNREADABLE = Symbol('unreadable');
 
 /** Stands for a field whose path leads into the elements of an array. */
 const INSIDE_ARRAY = Object.freeze({});
@@ -54,7 +54,7 @@ const TUPLE = new KeyWriter();
  * Returns the field at a path. A missing field counts as null. If the path leads into the elements of a list or a map,
  * the result cannot be indexed. A null would hide the row from lookups, and exempt it from uniqueness.
  */
-function fieldAt(value: unknown, path: readonly string[]): unknown {
+export function fieldAt(value: unknown, path: readonly string[]): unknown {
   let field = value;
   for (const part of path) {
     if (typeof field !== 'object' || field === null) return null;

@@ -1,4 +1,4 @@
-/** Reads a key range in steps of bounded size, for adoptions, backfills, checks and `clear`. */
+/** Reads a key range in steps of bounded size, for adoptions, upgrades, backfills, checks and `clear`. */
 
 import { checkCallbacks } from '../../../base/arguments/early-checks.js';
 import { checkNames } from '../../../base/arguments/option-names.js';
@@ -9,7 +9,7 @@ import type { StepOptions } from '../types.js';
 
 export const STEP_ROWS = 200;
 /** A step exceeds this size only if it has a single row. */
-const STEP_BYTES = 2 * MIB;
+export const STEP_BYTES = 2 * MIB;
 
 export type StepRow = Required<ByteRow>;
 

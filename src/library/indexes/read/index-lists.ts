@@ -17,6 +17,7 @@ import type { CollectionKeys, LiveIndex } from '../collection-keys.js';
 import { addEntries, type Entry } from '../format/entries.js';
 import type { ByteRange, ByteReads, DirectAccess, IndexRow, JoinedEntry } from '../host.js';
 import type { Scope } from '../txn/scope.js';
+import { liveHostOf } from './current-rows.js';
 import type { IndexBounds } from './index-bounds.js';
 import type { Checks, Selection } from './index-range.js';
 import { joinedEntry, readsAt, readsOf } from './joined-reads.js';
@@ -80,14 +81,14 @@ export class IndexLists {
   }
 
   live(): LiveList<unknown, unknown> {
-    const { host, format, definitionKey } = this.#keys;
+    const { format, definitionKey } = this.#keys;
     // The prefix of the entries is known only after a read, but a bad limit must throw at the call.
     planSearch(BYTE_ROWS, this.#search);
     const rowOf: RowOf<ShownRow> = (index, entry) => {
       const row = this.#checks.rowOf(index, entry);
       return row && shownRow(row, entry);
     };
-    return new LivePages(host.viewOf(format).liveHost, this.#search, {
+    return new LivePages(liveHostOf(this.#keys), this.#search, {
       rows: keyRangeOf({ prefix: format.prefix }),
       definition: { start: definitionKey, end: successorOf(definitionKey) },
       format,

@@ -23,6 +23,7 @@ import { kindOf } from '../format/index-kinds.js';
 import type { ByteReads, ByteTransaction, DirectReads, IndexReads, IndexScan, JoinedEntry } from '../host.js';
 import { contradiction, missingIndex, unreadableIndex } from '../index-errors.js';
 import { Scope } from '../txn/scope.js';
+import { LatestDefinition } from './definition-check.js';
 import { type GivenRange, IndexBounds } from './index-bounds.js';
 import { IndexLists } from './index-lists.js';
 import { type Checks, IndexRange, type Selection } from './index-range.js';
@@ -63,6 +64,7 @@ export class IndexReader implements IndexShape {
    * alive.
    */
   readonly #readyIn = new WeakMap<object, { readonly seq: number; readonly index: LiveIndex }>();
+  readonly #latest: LatestDefinition;
   /** Holds the claim of the latest lookup. */
   readonly #claim = new KeyWriter();
   readonly #checks: Checks = {
@@ -77,6 +79,7 @@ export class IndexReader implements IndexShape {
     this.fields = Object.freeze([...fields]);
     this.unique = unique;
     this.keys = keys;
+    this.#latest = new LatestDefinition(keys);
     Object.assign(this, kindOf(shape));
   }
 
@@ -120,11 +123,11 @@ export class IndexReader implements IndexShape {
     const claim = detach(bytes, 0, length);
     const own = await store.get(claim);
     const stored = own && keys.rowKey(own);
-    const [definition, value] = await Promise.all([store.get(keys.definitionKey), stored && store.get(stored)]);
+    const { definition, values } = await this.#latest.withRows(stored === undefined ? [] : [stored]);
     const { id, generation } = this.#ready(definition);
     if (id !== index.id || generation !== index.generation) return this.#getAtSnapshot(fields);
     if (own === undefined || stored === undefined) return undefined;
-    const entry = joinedEntry(store, { key: claim }, stored, value);
+    const entry = joinedEntry(store, { key: claim }, stored, values[0]);
     const row = this.#decode(entry);
     return this.#matches(index, entry, row) ? row : this.#getAtSnapshot(fields);
   }

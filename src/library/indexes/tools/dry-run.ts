@@ -37,7 +37,7 @@ export class DryRun {
       transaction: async (fn) => store.view((reads) => fn(this.#transactionOver(reads))),
     };
     const host = { ...others, store: dry as ByteStore };
-    this.keys = new CollectionKeys(host, real.name, real.encodings);
+    this.keys = new CollectionKeys(host, real.name, real.form);
   }
 
   /**

@@ -11,6 +11,7 @@ import { MIB } from '../../../base/limits.js';
 import { mayBeTooLarge } from '../cluster/collection-write-queue.js';
 import { type CollectionKeys, idOf } from '../collection-keys.js';
 import { encodeDefinition, withStaleIndexes } from '../format/definition.js';
+import { mustKeepVersion } from '../format/row-version.js';
 import type { ByteTransaction } from '../host.js';
 import { IndexedRowWriter } from '../write/row-writer.js';
 import { fixedExpiry, plainWrite, type Write } from '../write/writes.js';
@@ -104,6 +105,7 @@ export class StoredWriter<C extends StoredChange> {
     let isMarked = false;
     const apply: Apply<C> = async (transaction, groups) => {
       const definition = await keys.readableDefinition(transaction);
+      if (definition !== undefined) mustKeepVersion(keys, definition);
       isMarked = definition !== undefined && definition.indexes.length > 0;
       if (definition !== undefined && isMarked) {
         transaction.put(keys.definitionKey, encodeDefinition(withStaleIndexes(definition)));

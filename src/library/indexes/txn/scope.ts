@@ -15,6 +15,7 @@ import type { CollectionKeys } from '../collection-keys.js';
 import { copied } from '../copied-argument.js';
 import type { ByteTransaction, IndexHost, ReadRow, RowAccess } from '../host.js';
 import type { PendingWrites } from '../open-collections.js';
+import { mustFitRows } from '../read/definition-check.js';
 import { untilSettled, writesOf } from '../write/collection-writes.js';
 import { type ReadAhead, IndexedRowWriter } from '../write/row-writer.js';
 import type { Write } from '../write/writes.js';
@@ -93,6 +94,8 @@ export class Scope implements TransactionLayer {
   #rollbacks = 0;
   #failure: Mark['failure'] = undefined;
   #ahead: ReadAhead | undefined = undefined;
+  /** The handles that have checked their definition in this transaction. A running check is its promise. */
+  #checks: Map<CollectionKeys, Promise<void> | undefined> | undefined = undefined;
 
   private constructor(host: IndexHost, transaction: ByteTransaction) {
     this.host = host;
@@ -167,9 +170,35 @@ export class Scope implements TransactionLayer {
    */
   async readAhead(keys: CollectionKeys, key: Buffer): Promise<ReadRow | undefined> {
     const [row, definition] = await this.transaction.getEntries([key, keys.definitionKey]);
+    mustFitRows(keys, definition?.value);
     this.#ahead = { key, row, definition: definition?.value };
     // A decoded value may share these bytes, and the caller may change it in place.
     return row && { ...row, value: Buffer.from(row.value) };
+  }
+
+  /**
+   * Checks once that the rows of the snapshot have the form of a handle. The read that follows in an ended transaction
+   * reports that itself. @throws (rejects on a cluster) as `mustFitRows`
+   */
+  checkRows(keys: CollectionKeys): Awaitable<void> {
+    if (this.hasChecked(keys) || !this.transaction.isOpen) return this.#checks?.get(keys);
+    const checking = andThen(this.transaction.getEntry(keys.definitionKey), (found) => {
+      mustFitRows(keys, found?.value);
+      this.noteChecked(keys);
+    });
+    if (!(checking instanceof Promise)) return undefined;
+    (this.#checks ??= new Map()).set(keys, checking);
+    checking.catch(() => this.#checks?.delete(keys));
+    return checking;
+  }
+
+  /** True if the check of a handle has passed or is running. */
+  hasChecked(keys: CollectionKeys): boolean {
+    return this.#checks?.has(keys) === true;
+  }
+
+  noteChecked(keys: CollectionKeys): void {
+    (this.#checks ??= new Map()).set(keys, undefined);
   }
 
   #append(logged: Logged): void {

@@ -14,6 +14,7 @@ import type { DecodedReads, RunOptions } from '../host.js';
 import { afterEarlierWrites } from '../write/collection-writes.js';
 import { modifiedRow } from '../write/modify.js';
 import { DELETED, rangeWriteOf, WRITE_NAMES, writeOf } from '../write/writes.js';
+import { checkedReads } from './checked-reads.js';
 import { Scope } from './scope.js';
 
 /** What a transaction needs of a defined collection. */
@@ -80,12 +81,13 @@ export class DefinedTransactionView {
   constructor(scope: Scope, { keys, rows }: DefinedPlace) {
     this.#scope = scope;
     this.#keys = keys;
-    this.#rows = scope.host.viewIn(scope.transaction, rows);
+    const view = scope.host.viewIn(scope.transaction, rows);
+    this.#rows = scope.host.isEmbedded ? view : checkedReads(scope, keys, view);
   }
 
-  /** See `Scope.readAhead`. The format of the view refuses the keys of an outdated handle (current-rows.ts). */
+  /** See `Scope.readAhead`. */
   static readAhead(view: DefinedTransactionView, key: unknown): Promise<RowEntry | undefined> {
-    return view.#scope.readAhead(view.#keys, view.#rows.format.pooledKeyOf(key));
+    return view.#scope.readAhead(view.#keys, view.#keys.format.pooledKeyOf(key));
   }
 
   get isOpen(): boolean {
@@ -129,12 +131,18 @@ export class DefinedTransactionView {
   }
 
   scan(options?: object): ReturnType<DecodedReads['scan']> {
-    const scan = this.#scope.readRows((own) => this.#rows.scan(own), options);
+    const scan = this.#scope.readRows((own) => this.#checkedRows().scan(own), options);
     return scan instanceof Promise ? new DeferredScan(scan) : scan;
   }
 
   #read(call: Exclude<keyof DecodedReads, 'scan' | 'format'>, ...args: unknown[]): unknown {
-    return this.#scope.readRows((...own) => this.#rows[call](...own), ...args);
+    return this.#scope.readRows((...own) => this.#checkedRows()[call](...own), ...args);
+  }
+
+  /** An embedded transaction checks the definition before its first read. On a cluster, the view does that. */
+  #checkedRows(): DecodedReads {
+    if (this.#scope.host.isEmbedded) void this.#scope.checkRows(this.#keys);
+    return this.#rows;
   }
 
   put(key: unknown, value: unknown, options?: PutOptions): void {

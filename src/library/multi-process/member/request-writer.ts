@@ -22,6 +22,7 @@ import { KeyBuffer } from '../../../engine/key.js';
 import type { DbParts } from '../../../engine/parts.js';
 import { UsedFormats } from '../../encoding/conflict-key.js';
 import type { CallGroup, CallGroupSender, Refusals } from '../../indexes/embedded/call-group.js';
+import { needsFormFormat } from '../../indexes/format/definition.js';
 import { decodeRefusals, operationsOf, writeCalls } from '../call-groups.js';
 import { type ArgumentOf, type CallName, CALLS, type CallType, type ResultOf } from '../calls.js';
 import { endOperations, itemsOf, type KeySets, writeKeySets, writeOperation } from '../operations.js';
@@ -187,7 +188,7 @@ export class RequestWriter implements RemoteWriter, CallGroupSender {
     const request = this.#endWrite(operations, flagOf(durability) | FLAG_CALL_GROUP | (isAtomic ? FLAG_ATOMIC : 0));
     request.weight = operations.length * GROUPED_ROW_WEIGHT;
     request.exemptBytes = body.length - waitingBytes;
-    request.needsObjectRows = collections.some(({ encodings }) => encodings.valueEncoding === 'object');
+    request.needsObjectRows = collections.some(({ form }) => needsFormFormat(form));
     return this.#add(request).promise.then(() => {
       const refusals = decodeRefusals(request.value);
       for (const refusal of refusals) {

@@ -343,7 +343,7 @@ export const resultOf = ({ value }: Request): ByteReader => new ByteReader(value
 function ownerLacksObjectRows(): NokvError {
   return new NokvError(
     'NOKV_FORMAT',
-    'Cannot use valueEncoding "object": the owner of the database runs release 0.10.0',
+    'Cannot use a key, a version or the valueEncoding "object": the owner of the database runs release 0.10.0',
     {
       hint: 'Nothing was written. Upgrade or stop the processes of that release',
     },

@@ -1,6 +1,8 @@
 /** The findings about the indexes of a workdir or a cluster. */
 
 import { shellWord } from '../../../base/text/shell-word.js';
+import { formatCountOf } from '../../../base/text/units.js';
+import { formatPath } from '../../decoded-rows/collections.js';
 import type { IndexSurvey } from '../survey.js';
 import type { Candidate } from './diagnosis.js';
 
@@ -11,7 +13,7 @@ type Indexes = IndexSurvey['unready'];
  * `mayBeRunning` is true if a process may still be working on a backfill.
  */
 export function checkIndexes(
-  { unready, unchecked }: IndexSurvey,
+  { unready, upgrades = [], unchecked }: IndexSurvey,
   target: string | undefined,
   mayBeRunning: boolean,
 ): Candidate[] {
@@ -35,6 +37,18 @@ export function checkIndexes(
         (mayBeRunning ? 'If "nokv index list" shows no progress, rebuild the index. ' : 'Rebuild the index. ') +
         'Until then, it can be read only if it was ready before.',
       ...facts(unready.filter(({ state }) => state !== 'stale')),
+    },
+    {
+      id: 'upgrade-unfinished',
+      severity: 'warning',
+      summary: 'No program can use these collections until their upgrades have finished.',
+      evidence: upgrades.map(
+        ({ collection, from, version, rows }) =>
+          `${formatPath(collection)} is being upgraded from version ${from} to ${version}, with ${formatCountOf(rows, 'row')} done`,
+      ),
+      advice:
+        (mayBeRunning ? 'If "nokv collections" shows no progress, start' : 'Start') +
+        ' the program that has the new version. It continues the upgrade, or names the row that stops it.',
     },
     {
       id: 'indexes-not-checked',

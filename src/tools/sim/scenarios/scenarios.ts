@@ -8,6 +8,7 @@ import { EMBEDDED_BACKUP } from './backup/embedded/embedded-backup.js';
 import { ROLLBACK } from './backup/rollback.js';
 import { CLUSTER } from './cluster.js';
 import { INDEXES_SCENARIO } from './indexes/indexes.js';
+import { UPGRADES } from './indexes/upgrades.js';
 import { LOCKS } from './locks/locks.js';
 import { MEMBERS } from './members/members.js';
 import { ORDER } from './order.js';
@@ -35,4 +36,5 @@ export const SCENARIOS: ReadonlyMap<string, Scenario> = new Map([
   ['rollback', ROLLBACK],
   ['rounds', ROUNDS],
   ['storage', STORAGE],
+  ['upgrades', UPGRADES],
 ]);

@@ -18,3 +18,11 @@ it('indexes equal a full scan through faults, backfills, rebuilds and drops', as
     expect(counts[name], name).toBeGreaterThan(0);
   }
 });
+
+it('upgrades change each row once, beside old programs, kills and failovers', async () => {
+  const { failure, counts } = await runSeeds({ ...SETTINGS, scenario: 'upgrades', stormMs: 6000 });
+  expect(failure).toBeUndefined();
+  for (const name of ['operations', 'upgradeSteps', 'refusedVersions'] as const) {
+    expect(counts[name], name).toBeGreaterThan(0);
+  }
+});

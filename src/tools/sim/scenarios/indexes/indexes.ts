@@ -63,7 +63,7 @@ export const INDEXES_SCENARIO: Scenario = {
   run: runIndexes,
 };
 
-function drawIndexesPlan(random: Prng, { faults, stormMs }: SeedOptions): Plan {
+export function drawIndexesPlan(random: Prng, { faults, stormMs }: SeedOptions): Plan {
   const isExact = random.chance(1, 2);
   const allowed = faults.filter((kind) => CLOCKLESS_FAULTS.includes(kind) || (!isExact && CLOCK_FAULTS.includes(kind)));
   const plan = drawPlan(random, allowed, stormMs);
@@ -95,7 +95,7 @@ function drawIndexesPlan(random: Prng, { faults, stormMs }: SeedOptions): Plan {
 }
 
 /** A program that is started again after each kill. `life` counts its starts. */
-interface Role {
+export interface Role {
   readonly machine: Machine;
   readonly work: (env: Env, life: number) => Promise<void>;
 }
@@ -151,7 +151,7 @@ async function setUp(run: SimRun, host: Machine): Promise<void> {
  * Starts the programs, and kills and pauses them until the storm is over. Returns a function that is true once all have
  * ended.
  */
-async function runRoles(run: SimRun, roles: readonly Role[], isOver: () => boolean): Promise<() => boolean> {
+export async function runRoles(run: SimRun, roles: readonly Role[], isOver: () => boolean): Promise<() => boolean> {
   const random = run.world.random('programs');
   let lives = 0;
   const start = ({ machine, work }: Role): Task => run.start(machine, (env) => work(env, ++lives));

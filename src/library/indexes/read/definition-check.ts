@@ -1,0 +1,70 @@
+/**
+ * Reads the definition for a read of rows, and refuses the read unless the rows have the form of the handle.
+ *
+ * A version never falls, and a handle exists only once its upgrade has finished. A check at any time after a read of
+ * the latest state therefore proves that the read has preceded the next upgrade. A check beside the read proves
+ * nothing, unless both have one snapshot.
+ */
+
+import { andThen, type Awaitable } from '../../../base/awaitable.js';
+import type { CollectionKeys, CollectionLayout } from '../collection-keys.js';
+import type { ByteReads } from '../host.js';
+
+/** A dropped collection has no definition, and reads find no rows in it. @throws as `indexesOf` */
+export function mustFitRows(keys: CollectionLayout, definition: Uint8Array | undefined): void {
+  if (definition !== undefined) keys.indexesOf(definition);
+}
+
+/** `at` has the options that select a past state. @throws (rejects) as `mustFitRows` */
+export function checkDefinition(keys: CollectionKeys, at?: object): Awaitable<void> {
+  return andThen(keys.host.store.get(keys.definitionKey, at), (bytes) => mustFitRows(keys, bytes));
+}
+
+export interface RowsWithDefinition {
+  readonly values: (Uint8Array | undefined)[];
+  /** The definition from the state of the rows, or from a later one. */
+  readonly definition: Uint8Array | undefined;
+}
+
+/** Reads stored rows and the definition from one snapshot. */
+export async function readTogether(
+  keys: CollectionLayout,
+  reads: ByteReads,
+  stored: readonly Uint8Array[],
+  at?: object,
+): Promise<RowsWithDefinition> {
+  const values = await reads.getMany([...stored, keys.definitionKey], at);
+  return { definition: values.pop(), values };
+}
+
+/** The reads of the latest definition that one handle of a cluster makes. */
+export class LatestDefinition {
+  readonly #keys: CollectionKeys;
+  /** The read that has been requested but has not been sent. */
+  #next: Promise<Uint8Array | undefined> | undefined;
+
+  constructor(keys: CollectionKeys) {
+    this.#keys = keys;
+  }
+
+  /** Reads the definition as of this call or later. The reads whose responses have arrived together share a request. */
+  read(): Promise<Uint8Array | undefined> {
+    const { host, definitionKey } = this.#keys;
+    return (this.#next ??= Promise.resolve().then(() => {
+      this.#next = undefined;
+      return host.store.get(definitionKey);
+    }));
+  }
+
+  /**
+   * Reads the latest rows with the definition. If one region holds them all, that takes one request. Otherwise the
+   * definition follows the rows, because a common snapshot would take as long, and would depend on PD.
+   */
+  async withRows(stored: readonly Uint8Array[]): Promise<RowsWithDefinition> {
+    const { host, definitionKey } = this.#keys;
+    const region = host.regionOf?.(definitionKey);
+    if (stored.every((key) => host.regionOf?.(key) === region)) return readTogether(this.#keys, host.store, stored);
+    const values = await host.store.getMany(stored);
+    return { values, definition: await this.read() };
+  }
+}

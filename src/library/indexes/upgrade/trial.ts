@@ -1,0 +1,112 @@
+/**
+ * Tries an upgrade on every row without writing, while the old program still works. It finds the rows that a function,
+ * the schema, the key or a declared index would refuse. Each step has its own snapshot, so the trial misses the rows
+ * that are written behind it.
+ */
+
+import { MIB } from '../../../base/limits.js';
+import type { ByteRow } from '../../queries/row-source.js';
+import { idOf, type LiveIndex } from '../collection-keys.js';
+import { decodeDefinition, type Definition, encodeDefinition, type IndexShape } from '../format/definition.js';
+import { addEntries, duplicate, type Entry, indexedValue, unindexable } from '../format/entries.js';
+import { isSameVersion, versionOf } from '../format/row-version.js';
+import type { ByteReads } from '../host.js';
+import { readStep } from '../maintenance/steps.js';
+import type { StepOptions } from '../types.js';
+import type { RowUpgrader } from './row-upgrader.js';
+
+/** The memory for the unique values of earlier rows. Beyond it, only the backfill finds some of the duplicates. */
+const CLAIM_BYTES_MAX = 64 * MIB;
+const BYTES_PER_CLAIM = 96;
+
+/** True if the stored definition still describes the rows that a trial of `tried` has read. */
+export const isStillTried = (now: Definition | undefined, tried: Definition): now is Definition =>
+  now !== undefined && now.generation === tried.generation && isSameVersion(now, tried);
+
+export class Trial {
+  readonly #upgrader: RowUpgrader;
+  readonly #old: Definition;
+  readonly #indexes: readonly LiveIndex[];
+  /** Maps a unique value to the stored key of the row that had it when the trial read that row. */
+  readonly #claimants = new Map<string, string>();
+  #claimBytes = 0;
+
+  constructor(upgrader: RowUpgrader, old: Definition, shapes: readonly IndexShape[]) {
+    this.#upgrader = upgrader;
+    this.#old = old;
+    const { keys } = upgrader;
+    const indexes = shapes.map((shape, id) => ({ ...shape, id, state: 'ready' as const }));
+    this.#indexes = keys.indexesOf(encodeDefinition({ ...old, ...keys.form, indexes, isAdopting: false }));
+  }
+
+  /**
+   * Resolves early if another program has begun an upgrade.
+   * @throws (rejects) NokvError NOKV_INVALID, which names the first refused row
+   */
+  async run({ signal, onProgress }: StepOptions): Promise<void> {
+    const { keys } = this.#upgrader;
+    let after: Uint8Array | undefined;
+    let rows = 0;
+    do {
+      signal?.throwIfAborted();
+      const from = after;
+      const step = await keys.read(async (reads) => {
+        const bytes = await reads.get(keys.definitionKey);
+        if (!isStillTried(bytes && decodeDefinition(bytes, keys.name), this.#old)) return undefined;
+        const read = await readStep(reads, { prefix: keys.format.prefix }, from);
+        for (const row of read.rows) await this.#try(reads, row);
+        return read;
+      });
+      if (step === undefined) return;
+      after = step.last;
+      rows += step.rows.length;
+      onProgress?.({ rows, version: versionOf(keys.form), isTrial: true });
+      await keys.host.env.clock.nextTurn();
+    } while (after !== undefined);
+  }
+
+  async #try(reads: ByteReads, row: ByteRow): Promise<void> {
+    const id = idOf(row.key);
+    for (const { claim, index } of this.#entriesOf(row)) {
+      if (claim === undefined) continue;
+      const claimant = this.#claimants.get(claim) ?? id;
+      if (claimant !== id) {
+        // The old program may have moved the value from that row to this one, so only one snapshot proves a duplicate.
+        const key = Buffer.from(claimant, 'latin1');
+        const value = await reads.get(key);
+        if (value !== undefined && this.#entriesOf({ key, value }).some((entry) => entry.claim === claim)) {
+          throw this.#failure(row, duplicate(this.#upgrader.keys, index, row.key, key));
+        }
+      }
+      if (this.#claimBytes >= CLAIM_BYTES_MAX) continue;
+      this.#claimants.set(claim, id);
+      this.#claimBytes += claim.length + id.length + BYTES_PER_CLAIM;
+    }
+  }
+
+  /** Upgrades a row, and returns its entries in the declared indexes. */
+  #entriesOf(row: ByteRow): Entry[] {
+    const { keys } = this.#upgrader;
+    const entries: Entry[] = [];
+    try {
+      const bytes = this.#upgrader.valueOf(row);
+      const value = this.#indexes.length === 0 ? undefined : indexedValue(keys, bytes);
+      for (const index of this.#indexes) {
+        const fault = addEntries(entries, index, row.key, value);
+        if (fault !== undefined) throw unindexable(keys, index, row.key, value, fault);
+      }
+      return entries;
+    } catch (error) {
+      throw this.#failure(row, error);
+    }
+  }
+
+  #failure({ key }: ByteRow, cause: unknown): Error {
+    const hint = `${untouched(this.#old)} Correct the upgrade function or the row, and call define again`;
+    return this.#upgrader.failure(key, cause, hint);
+  }
+}
+
+/** Describes a collection whose upgrade has not begun, for hints. */
+export const untouched = (old: Definition): string =>
+  `The rows keep version ${versionOf(old)}, so the program with that version still works.`;

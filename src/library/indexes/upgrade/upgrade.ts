@@ -1,0 +1,152 @@
+/**
+ * Rewrites all rows of a collection for a higher version (docs/internals/indexes.md).
+ *
+ * 1. A trial runs the functions on every row without writing (trial.ts).
+ * 2. One transaction stores the new version with the property `upgrading`, and drops all indexes. Every read and write
+ *    checks the definition, so from then on no handle can use the collection.
+ * 3. Each step rewrites the next rows, and stores its position in the definition in the same transaction. Each row
+ *    therefore changes exactly once, even if programs die or run the steps side by side.
+ * 4. The last step removes `upgrading`.
+ */
+
+import { OWN_SYNC } from '../../../base/arguments/checks.js';
+import { hasCode, NokvError } from '../../../base/errors.js';
+import { CollectionKeys } from '../collection-keys.js';
+import type { VersionRequest } from '../define-version.js';
+import { decodeDefinition, type Definition, encodeDefinition, idsOf, type Upgrading } from '../format/definition.js';
+import { mustHoldKey } from '../format/row-key.js';
+import { otherVersion, versionOf } from '../format/row-version.js';
+import type { ByteReads, ByteTransaction, IndexHost } from '../host.js';
+import { readStep, STEP_BYTES, STEP_ROWS } from '../maintenance/steps.js';
+import type { AnyDefineOptions } from '../types.js';
+import { fixedExpiry } from '../write/writes.js';
+import { RowUpgrader } from './row-upgrader.js';
+import { isStillTried, Trial, untouched } from './trial.js';
+
+/**
+ * Returns the definition once all rows have the version of the request. It first finishes an upgrade to a lower version
+ * that another program has begun. `mustAllow` refuses a new version while release 0.10.0 may take part.
+ * @throws (rejects) NokvError NOKV_INVALID for a missing function or a refused row; NOKV_FORMAT if another program has
+ * stored a higher version; NOKV_READ_ONLY, NOKV_DENIED
+ */
+export async function upgrade(
+  host: IndexHost,
+  name: string,
+  found: Definition,
+  request: VersionRequest,
+  mustAllow: () => Promise<void>,
+): Promise<Definition> {
+  const { options } = request;
+  const own = versionOf(options);
+  const keys = new CollectionKeys(host, name, found);
+  try {
+    for (let now = found; ; await host.env.clock.nextTurn()) {
+      options.signal?.throwIfAborted();
+      if (versionOf(now) > own) throw otherVersion(name, now, own);
+      if (now.upgrading === undefined && versionOf(now) === own) {
+        await keys.syncCommits();
+        return now;
+      }
+      now = await (now.upgrading === undefined ? begin(keys, now, request, mustAllow) : step(keys, options));
+    }
+  } catch (error) {
+    // On a cluster, NOKV_READ_ONLY reports the failed disk of a store.
+    throw hasCode(error, host.isEmbedded ? 'NOKV_READ_ONLY' : 'NOKV_DENIED') ? cannotWrite(name, own, error) : error;
+  }
+}
+
+/** Reads the definition, whatever its version. @throws (rejects) as `definitionOf` if it is gone or has been replaced */
+async function readDefinition(keys: CollectionKeys, reads: ByteReads): Promise<Definition> {
+  const bytes = await reads.get(keys.definitionKey);
+  const { key, version } = bytes === undefined ? keys.form : decodeDefinition(bytes, keys.name);
+  return new CollectionKeys(keys.host, keys.name, { ...keys.encodings, key, version }).definitionOf(bytes);
+}
+
+/** Runs the trial, and stores the new version unless another program has been faster. Returns the stored definition. */
+async function begin(
+  keys: CollectionKeys,
+  old: Definition,
+  { options, key = old.key, shapes, adopt }: VersionRequest,
+  mustAllow: () => Promise<void>,
+): Promise<Definition> {
+  const from = versionOf(old);
+  const form = { ...keys.encodings, key, version: versionOf(options) };
+  const upgrader = new RowUpgrader(keys.host, keys.name, from, form, options, untouched(old));
+  mustHoldKey(keys.name, form);
+  await mustAllow();
+  if (old.isAdopting) await adopt(old);
+  await new Trial(upgrader, old, shapes).run(options);
+  // A process of release 0.10.0 may have joined during the trial.
+  await mustAllow();
+  return keys.transaction(async (transaction) => {
+    const now = await readDefinition(keys, transaction);
+    if (!isStillTried(now, old) || now.isAdopting) return now;
+    const garbage = [...now.garbage, ...now.indexes.flatMap(idsOf)];
+    const next = { ...now, ...form, indexes: [], garbage, upgrading: { from, rows: 0 } };
+    transaction.put(keys.definitionKey, encodeDefinition(next));
+    return next;
+  }, OWN_SYNC);
+}
+
+/** Upgrades the next rows, and returns the definition that the step has stored or found. */
+async function step(keys: CollectionKeys, options: AnyDefineOptions): Promise<Definition> {
+  const { definition, rows } = await keys.transaction(async (transaction) => {
+    const now = await readDefinition(keys, transaction);
+    const { upgrading } = now;
+    if (upgrading === undefined || versionOf(now) > versionOf(options)) return { definition: now, rows: undefined };
+    const state = `The upgrade to version ${versionOf(now)} is unfinished, and no program can use the collection until it ends.`;
+    const upgrader = new RowUpgrader(keys.host, keys.name, upgrading.from, now, options, state);
+    const done = await rewriteRows(upgrader, upgrading, transaction, state);
+    const next = { ...now, upgrading: done.after === undefined ? undefined : done };
+    transaction.put(keys.definitionKey, encodeDefinition(next));
+    return { definition: next, rows: done.rows };
+  }, keys.stepOptions());
+  if (rows !== undefined) options.onProgress?.({ rows, version: versionOf(definition) });
+  return definition;
+}
+
+/** Returns the position after the step, which lacks `after` if the step has reached the end. */
+async function rewriteRows(
+  upgrader: RowUpgrader,
+  position: Upgrading,
+  transaction: ByteTransaction,
+  state: string,
+): Promise<Upgrading> {
+  const { keys } = upgrader;
+  const { prefix } = keys.format;
+  const after = position.after === undefined ? undefined : keys.rowKey(Buffer.from(position.after, 'base64'));
+  const limit = keys.host.env.simulation?.knob('backfillRows', STEP_ROWS);
+  const read = await readStep(transaction, { prefix }, after, { limit });
+  let { last } = read;
+  let [count, bytes] = [0, 0];
+  for (const row of read.rows) {
+    try {
+      const value = upgrader.valueOf(row);
+      // The new rows may be far larger than the old ones, by which `readStep` has bounded the step.
+      bytes += row.key.length + value.length;
+      if (bytes > STEP_BYTES && count > 0) {
+        last = read.rows[count - 1]?.key;
+        break;
+      }
+      transaction.put(row.key, value, fixedExpiry(row.expiresAt));
+    } catch (error) {
+      if (!transaction.isOpen) throw error;
+      const fix =
+        'Make the upgrade function accept this row, or delete the row with "nokv del". Then call define again';
+      throw upgrader.failure(row.key, error, `${state} ${fix}`);
+    }
+    count++;
+  }
+  const next = last && Buffer.from(last.subarray(prefix.length)).toString('base64');
+  return { from: position.from, rows: position.rows + count, after: next };
+}
+
+function cannotWrite(collection: string, version: number, cause: unknown): NokvError {
+  const { code, details } = cause as NokvError;
+  const what = `Cannot upgrade collection "${collection}" to version ${version}`;
+  return new NokvError(code, `${what}: this program may not write to it`, {
+    details: { ...details, collection, version },
+    hint: `Start a program with version ${version} that may write. Call define again when its upgrade has finished`,
+    cause,
+  });
+}
