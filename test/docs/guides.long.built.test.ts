@@ -25,6 +25,7 @@ const ON_BOTH_SHAPES = [
   'docs/guides/scans.md',
   'docs/guides/schemas.md',
   'docs/guides/transactions.md',
+  'docs/guides/versions.md',
   'docs/guides/watch.md',
   'docs/reference/guarantees.md',
   ...RECIPES,

@@ -49,10 +49,7 @@ export async function countMatches(
   return countIn(rowsOf(view, callFormat(view.format, range), search), search);
 }
 
-/**
- * Each read decodes with the result of `viewNow`, so that the list of an outdated defined collection fails like its
- * other reads.
- */
+/** Each read opens its rows through the result of `viewNow`, which checks the definition of a defined collection. */
 export function liveRows(host: LiveHost, viewNow: () => ListedView, options: object): LiveList<unknown, unknown> {
   const search = searchOf(options, LIVE_NAMES);
   const format = callFormat(viewNow().format, search.page);

@@ -54,6 +54,8 @@ async function callsOf(db: Database<string, number>): Promise<Record<string, () 
     '`modify` of a defined collection': () => people.modify('ada', (ada) => ({ ...ada, visits: ++n })),
     'The same with `ttlMs`, if the collection has no index': () =>
       sessions.modify('s', () => ++n, { ttlMs: 3_600_000 }),
+    '`get` of a defined collection': () => people.get('ada'),
+    '`page` of a defined collection': () => people.page({ limit: 20 }),
     '`get` of a unique index': () => byEmail.get(['ada']),
     '`page` of an index': () => byEmail.page({ limit: 20 }),
     '`find` of an index, if its first rows match': () => byEmail.find({ limit: 2, filter: () => true }),

@@ -163,3 +163,20 @@ it('an undo restores the rows and the index entries of a collection with the enc
   };
   await settled(scenario());
 });
+
+it('an undo leaves the rows of an upgraded collection alone, and undoes the writes after the upgrade', async () => {
+  const { db, settled, undo, now, left } = await stage();
+  const scenario = async (): Promise<void> => {
+    await putUsers(await defineUsers(db), 2);
+    const beforeUpgrade = await now();
+    const users = await defineUsers(db, { version: 2, upgrade: { 2: () => ({ joined: 7 }) } });
+    const afterUpgrade = await now();
+    await users.del(keyAt(0));
+    await undo({ asOf: afterUpgrade });
+    expect(left()).toEqual([]);
+    await undo({ asOf: beforeUpgrade });
+    expect(left()).toEqual(['u0000 redefined', 'u0001 redefined']);
+    expect(await users.getMany([keyAt(0), keyAt(1)])).toEqual([{ joined: 7 }, { joined: 7 }]);
+  };
+  await settled(scenario());
+});

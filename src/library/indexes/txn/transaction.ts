@@ -76,13 +76,13 @@ export function modifyOnCluster(
 export class DefinedTransactionView {
   readonly #scope: Scope;
   readonly #keys: CollectionKeys;
-  readonly #rows: DecodedReads;
+  readonly #view: DecodedReads;
 
   constructor(scope: Scope, { keys, rows }: DefinedPlace) {
     this.#scope = scope;
     this.#keys = keys;
     const view = scope.host.viewIn(scope.transaction, rows);
-    this.#rows = scope.host.isEmbedded ? view : checkedReads(scope, keys, view);
+    this.#view = scope.host.isEmbedded ? view : checkedReads(scope, keys, view);
   }
 
   /** See `Scope.readAhead`. */
@@ -131,18 +131,18 @@ export class DefinedTransactionView {
   }
 
   scan(options?: object): ReturnType<DecodedReads['scan']> {
-    const scan = this.#scope.readRows((own) => this.#checkedRows().scan(own), options);
+    const scan = this.#scope.readRows((own) => this.#rows.scan(own), options);
     return scan instanceof Promise ? new DeferredScan(scan) : scan;
   }
 
   #read(call: Exclude<keyof DecodedReads, 'scan' | 'format'>, ...args: unknown[]): unknown {
-    return this.#scope.readRows((...own) => this.#checkedRows()[call](...own), ...args);
+    return this.#scope.readRows((...own) => this.#rows[call](...own), ...args);
   }
 
   /** An embedded transaction checks the definition before its first read. On a cluster, the view does that. */
-  #checkedRows(): DecodedReads {
+  get #rows(): DecodedReads {
     if (this.#scope.host.isEmbedded) void this.#scope.checkRows(this.#keys);
-    return this.#rows;
+    return this.#view;
   }
 
   put(key: unknown, value: unknown, options?: PutOptions): void {

@@ -94,7 +94,9 @@ function connect({ cluster, plan }: SimRun, env: Env): Promise<ClusterClient> {
 async function fill(run: SimRun, env: Env): Promise<void> {
   const client = await connect(run, env);
   const program = await insist(env, () => VersionedProgram.start(client, 1));
-  await insist(env, () => program.accounts.batch(KEYS.map((key) => ({ type: 'put', key, value: program.newRow(key) }))));
+  await insist(env, () =>
+    program.accounts.batch(KEYS.map((key) => ({ type: 'put', key, value: program.newRow(key) }))),
+  );
 }
 
 /** Returns undefined after a fault, and if another program has stored a higher version meanwhile. */

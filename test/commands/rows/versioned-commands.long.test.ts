@@ -1,0 +1,147 @@
+/** The commands mix no versions of a defined collection, and show an unfinished upgrade. */
+
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import BackupCreate from '../../../src/commands/backup/create.js';
+import BackupRestore from '../../../src/commands/backup/restore.js';
+import Collections from '../../../src/commands/collections.js';
+import Del from '../../../src/commands/del.js';
+import Doctor from '../../../src/commands/doctor.js';
+import Export from '../../../src/commands/export.js';
+import Get from '../../../src/commands/get.js';
+import Import from '../../../src/commands/import.js';
+import Put from '../../../src/commands/put.js';
+import SstExport from '../../../src/commands/sst/export.js';
+import SstIngest from '../../../src/commands/sst/ingest.js';
+import { open } from '../../../src/index.js';
+import type { DefinedCollection } from '../../../src/library/types/database.js';
+import { temporaryDirectory } from '../../env/temp-directory.js';
+import { ENCODINGS, keyAt } from '../../library/indexes/fixture.js';
+import { type Runnable, runInProcess } from '../support/in-process.js';
+
+type Row = Record<string, number>;
+
+const COUNT = 201;
+const V2 = { version: 2, upgrade: { 2: ({ price }: Row) => ({ cents: 100 * price! }) } };
+const UPGRADED = Array.from({ length: COUNT }, (_, i) => ({ cents: 100 * i }));
+const ROWS = ['--collection', 'rows'];
+
+const run = (command: Runnable, workdir: string, ...argv: string[]) =>
+  runInProcess(command, [...argv, '--workdir', workdir]);
+
+async function withRows<T>(
+  workdir: string,
+  options: object,
+  work: (rows: DefinedCollection<string, Row>) => T,
+): Promise<Awaited<T>> {
+  await using db = await open(workdir);
+  return await work(await db.define<string, Row>('rows', { ...ENCODINGS, ...options }));
+}
+
+const upgradedIn = (workdir: string): Promise<Row[]> =>
+  withRows(workdir, V2, async (rows) => (await rows.page({ limit: 1000 })).rows.map(({ value }) => value));
+
+/** Creates a database whose rows have version 1. */
+async function stage() {
+  const home = temporaryDirectory();
+  const at = (name: string): string => join(home, name);
+  await withRows(at('db'), {}, (rows) =>
+    rows.batch(UPGRADED.map((_, i) => ({ type: 'put', key: keyAt(i), value: { price: i } }))),
+  );
+  const exported = async (name: string, ...flags: string[]): Promise<string> => {
+    expect(await run(Export, at('db'), '--out', at(name), ...flags)).toMatchObject({ status: 0 });
+    return at(name);
+  };
+  return { at, db: at('db'), exported };
+}
+
+const refusal = (text: string) => ({ status: 2, stderr: expect.stringContaining(text) as string });
+
+it.each([
+  ['a collection', ROWS],
+  ['a database', []],
+])('an import of %s mixes no versions', async (_, flags) => {
+  const { at, db, exported } = await stage();
+  const old = await exported('old.jsonl', ...flags);
+  await withRows(at('v1'), {}, () => undefined);
+  await upgradedIn(db);
+  for (const more of [[], ['--skip-bad'], flags.length > 0 ? ['--replace'] : []]) {
+    expect(await run(Import, db, old, ...flags, ...more)).toMatchObject(refusal('the file states no version'));
+  }
+  expect(await upgradedIn(db)).toEqual(UPGRADED);
+
+  const current = await exported('new.jsonl', ...flags);
+  const text = readFileSync(current, 'utf8');
+  expect(text.split('\n')[0]).toBe('{"collection":["rows"],"row_version":2}');
+  writeFileSync(current, text.replaceAll('\n', '\r\n'));
+  expect(await run(Import, at('v1'), current, ...flags)).toMatchObject(refusal('its rows have version 2'));
+  expect(await withRows(at('v1'), {}, (rows) => rows.count())).toBe(0);
+  await withRows(db, V2, (rows) => rows.clear());
+  expect(await run(Import, db, current, ...flags)).toMatchObject({ status: 0 });
+  expect(await upgradedIn(db)).toEqual(UPGRADED);
+
+  // The hint for the old export leads through a database that the new program upgrades.
+  expect(await run(Import, at('v1'), old, ...flags)).toMatchObject({ status: 0 });
+  expect(await upgradedIn(at('v1'))).toEqual(UPGRADED);
+});
+
+it('a file without a version needs --row-version once the collection has been upgraded', async () => {
+  const { at, db } = await stage();
+  await upgradedIn(db);
+  writeFileSync(at('rows.csv'), 'id,cents\nu9999,7\n');
+  const argv = [at('rows.csv'), ...ROWS, '--key-column', 'id', '--value-column', 'cents', '--replace'];
+  expect(await run(Import, db, ...argv)).toMatchObject(refusal('--row-version 2'));
+  expect(await run(Import, db, ...argv, '--row-version', '3')).toMatchObject(refusal('its rows have version 3'));
+  expect(await run(Import, db, ...argv.slice(0, 5), '--row-version', '2')).toMatchObject({ status: 0 });
+  expect(await run(Put, db, 'k', '{"cents":1}', ...ROWS)).toMatchObject({ status: 0 });
+  expect((await run(Collections, db)).stdout).toBe('rows  (defined, version 2)\n');
+});
+
+it('an ingest mixes no versions', async () => {
+  const { at, db } = await stage();
+  const tablesIn = async (name: string): Promise<string[]> => {
+    expect(await run(SstExport, db, '--out', at(name))).toMatchObject({ status: 0 });
+    return readdirSync(at(name)).flatMap((file) => (file.endsWith('.sst') ? join(at(name), file) : []));
+  };
+  const old = await tablesIn('old');
+  await upgradedIn(db);
+  expect(await run(SstIngest, db, ...old)).toMatchObject(refusal('that of the tables has version 1'));
+  expect(await run(SstIngest, db, ...(await tablesIn('new')))).toMatchObject({ status: 0 });
+  expect(await upgradedIn(db)).toEqual(UPGRADED);
+});
+
+it('commands show a stopped upgrade, copy it, and delete the row that stops it', async () => {
+  const { at, db, exported } = await stage();
+  {
+    await using program = await open(db);
+    const old = await program.define<string, Row>('rows');
+    const upgrade = { 2: (row: Row) => ('price' in row ? V2.upgrade[2](row) : undefined) };
+    const defining = program.define('rows', {
+      version: 2,
+      upgrade,
+      onProgress: ({ isTrial, rows }) => void (isTrial === true && rows === COUNT && old.put('z', {})),
+    });
+    await expect(defining).rejects.toMatchObject({ details: { key: 'z' } });
+  }
+  expect((await run(Collections, db)).stdout).toBe('rows  (defined, upgrading from version 1 to 2, 200 rows done)\n');
+  expect((await run(Collections, db, '--json')).stdout).toContain('"version":2,"upgrading":{"from":1,"rows":200}');
+  expect(JSON.parse((await run(Doctor, db, '--json')).stdout)).toMatchObject({
+    data: { findings: [{ id: 'upgrade-unfinished', evidence: [expect.stringContaining('200 rows done')] }] },
+  });
+  expect((await run(Get, db, keyAt(1), ...ROWS)).stdout).toContain('"cents"');
+  const unfinished = refusal('has not finished');
+  expect(await run(Put, db, 'k', '{}', ...ROWS)).toMatchObject(unfinished);
+  expect(await run(Export, db, ...ROWS)).toMatchObject(unfinished);
+  expect(await run(Del, db, 'z', ...ROWS)).toMatchObject({ status: 0 });
+
+  const whole = await exported('whole.jsonl');
+  expect(await run(Import, db, whole)).toMatchObject(unfinished);
+  expect(await run(Import, at('imported'), whole)).toMatchObject({ status: 0 });
+  expect(await run(BackupCreate, db, '--to', at('backups'))).toMatchObject({ status: 0 });
+  expect(await runInProcess(BackupRestore, ['--from', at('backups'), '--to', at('restored')])).toMatchObject({
+    status: 0,
+  });
+  for (const name of ['db', 'imported', 'restored']) expect(await upgradedIn(at(name))).toEqual(UPGRADED);
+  expect(await run(Import, db, whole)).toMatchObject(refusal('was exported during an upgrade'));
+});
