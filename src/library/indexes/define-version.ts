@@ -2,23 +2,12 @@
 
 import { NokvError, rangeError, typeError } from '../../base/errors.js';
 import type { CollectionLayout } from './collection-keys.js';
-import type { Definition, IndexShape, RowForm } from './format/definition.js';
+import type { Definition, RowForm } from './format/definition.js';
 import { otherVersion, versionOf } from './format/row-version.js';
 import type { IndexHost } from './host.js';
 import { isCausedByRow } from './maintenance/backfill.js';
 import type { AnyDefineOptions } from './types.js';
-import { upgrade } from './upgrade/upgrade.js';
-
-/** What a `define` demands of the rows. */
-export interface VersionRequest {
-  readonly options: AnyDefineOptions;
-  /** The key of the new rows. Without it, they keep the stored key. */
-  readonly key: RowForm['key'];
-  /** The declared indexes, which the new rows must fit. */
-  readonly shapes: readonly IndexShape[];
-  /** Finishes an adoption, which must precede the upgrade. */
-  readonly adopt: (definition: Definition) => Promise<void>;
-}
+import { upgrade, type VersionRequest } from './upgrade/upgrade.js';
 
 /** Validates both options, and returns the version as a definition stores it. @throws TypeError, RangeError */
 export function checkedVersion({ version = 1, upgrade: functions = {} }: AnyDefineOptions): RowForm['version'] {

@@ -12,8 +12,15 @@
 import { OWN_SYNC } from '../../../base/arguments/checks.js';
 import { hasCode, NokvError } from '../../../base/errors.js';
 import { CollectionKeys } from '../collection-keys.js';
-import type { VersionRequest } from '../define-version.js';
-import { decodeDefinition, type Definition, encodeDefinition, idsOf, type Upgrading } from '../format/definition.js';
+import {
+  decodeDefinition,
+  type Definition,
+  encodeDefinition,
+  idsOf,
+  type IndexShape,
+  type RowForm,
+  type Upgrading,
+} from '../format/definition.js';
 import { mustHoldKey } from '../format/row-key.js';
 import { otherVersion, versionOf } from '../format/row-version.js';
 import type { ByteReads, ByteTransaction, IndexHost } from '../host.js';
@@ -22,6 +29,17 @@ import type { AnyDefineOptions } from '../types.js';
 import { fixedExpiry } from '../write/writes.js';
 import { RowUpgrader } from './row-upgrader.js';
 import { isStillTried, Trial, untouched } from './trial.js';
+
+/** What a `define` demands of the rows. */
+export interface VersionRequest {
+  readonly options: AnyDefineOptions;
+  /** The key of the new rows. Without it, they keep the stored key. */
+  readonly key: RowForm['key'];
+  /** The declared indexes, which the new rows must fit. */
+  readonly shapes: readonly IndexShape[];
+  /** Finishes an adoption, which must precede the upgrade. */
+  readonly adopt: (definition: Definition) => Promise<void>;
+}
 
 /**
  * Returns the definition once all rows have the version of the request. It first finishes an upgrade to a lower version

@@ -110,7 +110,7 @@ export class VersionedProgram {
       getEntry: async () => [(await accounts.getEntry(a))?.value],
       scan: async () => values(await accounts.scan({ gte: a }).take(KEYS.length)),
       find: async () => values((await accounts.find({ filter, limit: 5 })).rows),
-      'a stale read': async () => values((await accounts.page({ gte: a, staleMs: 500 })).rows),
+      'a stale read': async () => values((await accounts.page({ gte: a, staleMs: 500 } as object)).rows),
       'a lookup': async () => [(await byId.get([a]))?.value],
       'a page of an index': async () => values((await byId.page({ gte: [a] })).rows),
       'a view': () => accounts.view(async (view) => values((await view.find({ filter })).rows)),
