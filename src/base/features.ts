@@ -39,7 +39,7 @@ export const VERSIONS = {
     features: {
       /** A member sees a write before its sync. This adds KIND_VISIBLE and `untilSynced`. */
       unsyncedReads: 4,
-      /** Members and owners know the encoding `object`, keys from fields and versions. This adds the call `oldestVersion`. */
+      /** Members and owners know the encoding `object`, keys and versions. This adds the call `oldestVersion`. */
       objectRows: 4,
     },
   },

@@ -108,9 +108,12 @@ export default class Del extends BaseCommand<typeof Del> {
       const columnFamily = flags['column-family'];
       const deletes = stored.map((key) => ({ type: 'del' as const, key, columnFamily }));
       await refuseRawWrites(store, known, 'delete', stored);
-      if (known.upgrading === undefined) await ((await definedWriterOf(store, known)) ?? store).batch(deletes);
-      else
-        await (await import('../tools/decoded-rows/upgrading-deletes.js')).deleteWhileUpgrading(store, known, stored);
+      if (known.upgrading === undefined) {
+        await ((await definedWriterOf(store, known)) ?? store).batch(deletes);
+      } else {
+        const { deleteWhileUpgrading } = await import('../tools/decoded-rows/upgrading-deletes.js');
+        await deleteWhileUpgrading(store, known, stored);
+      }
       return { keys: keys.map((key) => ({ key })) };
     });
   }

@@ -75,18 +75,7 @@ export function indexHostOf(db: ViewedDb, prefix: Uint8Array, viewOf: (format: R
       pinReads: (transaction, rows) => pinReads(db, transaction as unknown as Transaction, rows),
       scanRows: (...args) => new EmbeddedIndexScan(db.parts.core, ...args),
       loneAttempt: () => new LoneTransaction(db.parts),
-      whenChanged: (run) => {
-        const { parts } = db;
-        // A weak map does not keep old memtables alive.
-        const passed = new WeakMap<object, number>();
-        return () => {
-          const state = parts.state();
-          const seq = parts.visibleSeq();
-          if (state !== undefined && passed.get(state) === seq) return;
-          run();
-          if (state !== undefined) passed.set(state, seq);
-        };
-      },
+      whenChanged: (run) => whenChanged(db, run),
       newWrites: () => new EmbeddedWrites(db.parts),
     },
     database: db.parts.core,
@@ -97,5 +86,18 @@ export function indexHostOf(db: ViewedDb, prefix: Uint8Array, viewOf: (format: R
     },
     viewOf: (format) => viewOf(format) as unknown as PlainView,
     viewIn: (transaction, place) => (transaction as HostTransaction).in(place),
+  };
+}
+
+/** Implements `DirectAccess.whenChanged`. */
+function whenChanged({ parts }: ViewedDb, run: () => void): () => void {
+  // A weak map does not keep old memtables alive.
+  const passed = new WeakMap<object, number>();
+  return () => {
+    const state = parts.state();
+    const seq = parts.visibleSeq();
+    if (state !== undefined && passed.get(state) === seq) return;
+    run();
+    if (state !== undefined) passed.set(state, seq);
   };
 }

@@ -155,7 +155,7 @@ export function definitionChanged({ collection = [] }: ViewFlags): NokvError {
 }
 
 function checkFlags(collection: string, flags: FormatFlags, stored: Encodings): void {
-  const refuse = (flag: Exclude<keyof FormatFlags, 'record'>, reason: string): never => {
+  const refuse = (flag: Exclude<keyof FormatFlags, 'record' | 'upgrading'>, reason: string): never => {
     throw new NokvError(
       'NOKV_INVALID',
       `Cannot use --${flag} ${String(flags[flag])}: the collection ${collection} is defined${reason}`,

@@ -1,4 +1,4 @@
-/** Finds the unready indexes and unfinished upgrades of a database or a cluster, for `nokv doctor`. It reads no rows. */
+/** Finds the unready indexes and unfinished upgrades of a database or a cluster, for the doctor. It reads no rows. */
 
 import { NokvError } from '../../base/errors.js';
 import { storedDefinitions } from '../../library/indexes/tools/stored-definitions.js';

@@ -35,7 +35,7 @@ const valuesOf = async (rows: Rows): Promise<Row[]> =>
 const centsOf = (count: number, extra = 0): Row[] =>
   Array.from({ length: count }, (_, i) => ({ cents: 100 * i + extra }));
 const failureOf = (call: () => unknown): Promise<unknown> =>
-  (async () => void (await call()))().catch((error: unknown) => error);
+  Promise.try(call).catch((error: unknown) => error);
 
 /** Stops an upgrade after its first step. */
 async function interrupt(db: Database, options: Options): Promise<void> {
@@ -128,7 +128,7 @@ describe.each(FORMS)('in %s', (name) => {
       'index find': () => byPrice.find({ filter }),
       put: () => old.put(key, { price: 1 }),
       del: () => old.del(key),
-      modify: () => old.modify(key, (row) => void seen.push(row!)),
+      modify: () => old.modify(key, (row) => void seen.push(row)),
       clear: () => old.clear(),
       drop: () => old.drop(),
       define: () => define(db),

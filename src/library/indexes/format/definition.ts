@@ -11,7 +11,7 @@ import { faultOfKind, type IndexKind, isOrdinary, isSameKind, KIND_OPTIONS } fro
 export const DEFINITION_FORMAT = 1;
 /** The format while any index is not ordinary. */
 const KINDS_FORMAT = 2;
-/** The format of a collection with the encoding `object`, a key from fields, or a version. Release 0.10.0 refuses it. */
+/** The format of a collection with the encoding `object`, a key or a version. Release 0.10.0 refuses it. */
 const FORM_FORMAT = 3;
 /** All properties that a definition and an index may have from format 2 on. */
 const PROPERTIES = [

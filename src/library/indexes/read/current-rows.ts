@@ -79,7 +79,9 @@ function pastCheckOf(keys: CollectionKeys): (past: Past) => Promise<void> | void
   return (past) => {
     const snapshot = past.version === undefined ? past.snapshot : undefined;
     if (snapshot !== undefined && passed.has(snapshot)) return undefined;
-    const note = (): void => void (snapshot && passed.add(snapshot));
+    const note = (): void => {
+      if (snapshot !== undefined) passed.add(snapshot);
+    };
     const checking = checkDefinition(keys, past);
     return checking instanceof Promise ? checking.then(note) : note();
   };

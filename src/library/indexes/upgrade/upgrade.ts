@@ -80,7 +80,7 @@ async function readDefinition(keys: CollectionKeys, reads: ByteReads): Promise<D
   return new CollectionKeys(keys.host, keys.name, { ...keys.encodings, key, version }).definitionOf(bytes);
 }
 
-/** Runs the trial, and stores the new version unless another program has been faster. Returns the stored definition. */
+/** Runs the trial, and stores the new version unless another program has been faster. Returns the definition. */
 async function begin(
   keys: CollectionKeys,
   old: Definition,

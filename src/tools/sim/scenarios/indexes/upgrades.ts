@@ -101,7 +101,7 @@ async function fill(run: SimRun, env: Env): Promise<void> {
 
 /** Returns undefined after a fault, and if another program has stored a higher version meanwhile. */
 function start(shared: Shared, env: Env, client: ClusterClient): Promise<VersionedProgram | undefined> {
-  const onStep = (): void => void shared.run.counts.upgradeSteps++;
+  const onStep = (): number => shared.run.counts.upgradeSteps++;
   return attempt(env, () =>
     VersionedProgram.start(client, shared.deployed, onStep).catch((error: unknown) => {
       if (hasCode(error, 'NOKV_FORMAT') && isRefusal(error)) return undefined;

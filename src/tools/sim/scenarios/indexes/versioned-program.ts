@@ -66,7 +66,7 @@ export class VersionedProgram {
         throw isNokvError(error) && error.cause instanceof Violation ? error.cause : error;
       });
     const byId = await accounts.index('id', { fields: ['id'], unique: true });
-    return new VersionedProgram(version, accounts, byId as unknown as VersionedProgram['byId']);
+    return new VersionedProgram(version, accounts, byId);
   }
 
   /** Returns true, so that it can serve as a filter. @throws Violation */
