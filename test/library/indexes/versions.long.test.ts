@@ -34,8 +34,7 @@ const valuesOf = async (rows: Rows): Promise<Row[]> =>
   (await rows.page({ limit: 1000 })).rows.map(({ value }) => value);
 const centsOf = (count: number, extra = 0): Row[] =>
   Array.from({ length: count }, (_, i) => ({ cents: 100 * i + extra }));
-const failureOf = (call: () => unknown): Promise<unknown> =>
-  Promise.try(call).catch((error: unknown) => error);
+const failureOf = (call: () => unknown): Promise<unknown> => Promise.try(call).catch((error: unknown) => error);
 
 /** Stops an upgrade after its first step. */
 async function interrupt(db: Database, options: Options): Promise<void> {
