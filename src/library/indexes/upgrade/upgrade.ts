@@ -73,7 +73,7 @@ export async function upgrade(
   }
 }
 
-/** Reads the definition, whatever its version. @throws (rejects) as `definitionOf` if it is gone or has been replaced */
+/** Reads the definition, whatever its version. @throws (rejects) as `definitionOf` if it is gone or replaced */
 async function readDefinition(keys: CollectionKeys, reads: ByteReads): Promise<Definition> {
   const bytes = await reads.get(keys.definitionKey);
   const { key, version } = bytes === undefined ? keys.form : decodeDefinition(bytes, keys.name);
