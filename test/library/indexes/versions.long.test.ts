@@ -127,7 +127,7 @@ describe.each(FORMS)('in %s', (name) => {
       'index find': () => byPrice.find({ filter }),
       put: () => old.put(key, { price: 1 }),
       del: () => old.del(key),
-      modify: () => old.modify(key, (row) => void seen.push(row)),
+      modify: () => old.modify(key, (row) => ({ seen: seen.push(row) })),
       clear: () => old.clear(),
       drop: () => old.drop(),
       define: () => define(db),
