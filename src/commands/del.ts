@@ -108,7 +108,12 @@ export default class Del extends BaseCommand<typeof Del> {
       const columnFamily = flags['column-family'];
       const deletes = stored.map((key) => ({ type: 'del' as const, key, columnFamily }));
       await refuseRawWrites(store, known, 'delete', stored);
-      await ((await definedWriterOf(store, known)) ?? store).batch(deletes);
+      if (known.upgrading === undefined) {
+        await ((await definedWriterOf(store, known)) ?? store).batch(deletes);
+      } else {
+        const { deleteWhileUpgrading } = await import('../tools/decoded-rows/upgrading-deletes.js');
+        await deleteWhileUpgrading(store, known, stored);
+      }
       return { keys: keys.map((key) => ({ key })) };
     });
   }

@@ -4,6 +4,7 @@ import { checkNames } from '../../base/arguments/option-names.js';
 import { NokvError, rangeError, throwAtCaller, typeError } from '../../base/errors.js';
 import { INDEXES_MAX } from '../../base/limits.js';
 import type { CollectionKeys } from './collection-keys.js';
+import { throwIndexFailure } from './define-version.js';
 import { type DefinedRows, shapeOf } from './defined-rows.js';
 import { type IndexShape, isBackfilling, isSameShape } from './format/definition.js';
 import { KIND_OPTIONS } from './format/index-kinds.js';
@@ -44,7 +45,11 @@ export async function declareIndexes(
 ): Promise<void> {
   if (shapes.length === 0) return;
   const { keys } = collection;
-  for (const shape of await unfinished(keys, shapes)) await ensureIndex(keys, shape, options).catch(throwAtCaller);
+  for (const shape of await unfinished(keys, shapes)) {
+    await ensureIndex(keys, shape, options)
+      .catch((error: unknown) => throwIndexFailure(keys, error))
+      .catch(throwAtCaller);
+  }
   keys.declared = shapes;
   // Each `modify` creates a view. Getters on a subclass cost nothing until a transaction uses an index.
   collection.View = class extends DefinedTransactionView {};

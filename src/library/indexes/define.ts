@@ -12,6 +12,7 @@ import { decodeRecord, mustMatchRecord, recordKeyOf } from '../encoding/encoding
 import { CollectionKeys, unfinishedAdoption } from './collection-keys.js';
 import { declaredShapes, declareIndexes } from './declared-indexes.js';
 import { mustAllowKey, olderReleaseOf, withKey } from './define-key.js';
+import { checkedVersion, mustAllowVersion, withVersion } from './define-version.js';
 import { DefinedRows } from './defined-rows.js';
 import {
   decodeDefinition,
@@ -44,14 +45,16 @@ export async function define(host: IndexHost, name: string, options: AnyDefineOp
   const { keyEncoding, valueEncoding, adopt: mayAdopt = false } = options;
   const schema = options.schema?.['~standard'].vendor === TYPE_ONLY ? undefined : options.schema;
   const [key, shapes] = [checkedKey(options.key), declaredShapes(options.indexes)];
-  const request = { keyEncoding, valueEncoding, key, mayAdopt };
+  const request = { keyEncoding, valueEncoding, key, version: checkedVersion(options), mayAdopt };
   const unknown = new CollectionKeys(host, name, encodingsOf(request, NO_ENCODINGS));
   const found = await unknown.read((transaction) => inspect(unknown, transaction, request));
   let { definition } = found;
   if (!found.isStored) {
+    await mustAllowVersion(host, name, request.version);
     const proposed = new CollectionKeys(host, name, { ...(await newEncodingsOf(unknown, request)), key });
     await mustAllowKey(host, name, proposed.form);
-    if (definition.isAdopting) await mustBeAdoptable(proposed, options);
+    if (definition.isAdopting)
+      await mustBeAdoptable(new CollectionKeys(host, name, { ...proposed.form, key: definition.key }), options);
     definition = await proposed.transaction(async (transaction) => {
       const now = await inspect(proposed, transaction, request);
       if (now.isStored) return now.definition;
@@ -62,6 +65,8 @@ export async function define(host: IndexHost, name: string, options: AnyDefineOp
       return now.definition;
     }, OWN_SYNC);
   }
+  const adoptFirst = (form: RowForm): Promise<void> => adopt(new CollectionKeys(host, name, form), options);
+  definition = await withVersion(host, name, definition, { options, key, shapes, adopt: adoptFirst });
   definition = await withKey(host, name, definition, key);
   // Only now are the encodings certain, because another program may have stored its definition first.
   const keys = new CollectionKeys(host, name, definition, schema);
@@ -77,6 +82,7 @@ interface Request {
   readonly keyEncoding: Encodings['keyEncoding'] | undefined;
   readonly valueEncoding: Encodings['valueEncoding'] | undefined;
   readonly key: RowForm['key'];
+  readonly version: RowForm['version'];
   readonly mayAdopt: boolean;
 }
 
@@ -104,7 +110,7 @@ function checkOptions(options: AnyDefineOptions): void {
   if ('~standard' in Object(options)) {
     throw typeError('Cannot define: pass the schema as an option, as in { schema: User }');
   }
-  checkStepOptions(options, 'keyEncoding', 'valueEncoding', 'adopt', 'schema', 'key', 'indexes');
+  checkStepOptions(options, 'keyEncoding', 'valueEncoding', 'adopt', 'schema', 'key', 'indexes', 'version', 'upgrade');
   const { keyEncoding, valueEncoding, adopt: mayAdopt = false, schema } = options;
   if (schema !== undefined) checkSchema(schema);
   if (keyEncoding !== undefined && !KEY_ENCODINGS.includes(keyEncoding)) {
@@ -136,7 +142,8 @@ async function inspect(
   const bytes = await reads.get(keys.definitionKey);
   const hasPlainRows = await hasRows(reads, keys.plainPrefix);
   if (bytes !== undefined) {
-    const expected = encodingsOf(request, decodeDefinition(bytes, keys.name));
+    const stored = decodeDefinition(bytes, keys.name);
+    const expected = { ...encodingsOf(request, stored), version: stored.version };
     const definition = new CollectionKeys(keys.host, keys.name, expected).definitionOf(bytes);
     if (definition.isAdopting && !mayAdopt) throw unfinishedAdoption(keys.name);
     if (definition.isAdopting || !hasPlainRows) return { definition, isStored: true };
@@ -165,8 +172,10 @@ async function inspect(
   }
   const generation = keys.host.env.random.u32();
   const empty = { generation, nextId: 1, indexes: [], garbage: [], isAdopting: hasPlainRows };
+  // Adopted rows have version 1. A higher version, with its key, is then reached by an upgrade.
+  const { key, version }: Partial<Request> = hasPlainRows && request.version !== undefined ? {} : request;
   return {
-    definition: { format: DEFINITION_FORMAT, ...keys.encodings, key: request.key, ...empty },
+    definition: { format: DEFINITION_FORMAT, ...keys.encodings, key, version, ...empty },
     isStored: false,
   };
 }

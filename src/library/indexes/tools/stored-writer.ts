@@ -12,6 +12,7 @@ import { mayBeTooLarge } from '../cluster/collection-write-queue.js';
 import { CollectionKeys, idOf } from '../collection-keys.js';
 import { encodeDefinition, withStaleIndexes } from '../format/definition.js';
 import { indexedValue } from '../format/entries.js';
+import { mustKeepVersion } from '../format/row-version.js';
 import type { ByteTransaction } from '../host.js';
 import { IndexedRowWriter } from '../write/row-writer.js';
 import { fixedExpiry, plainWrite, type Write } from '../write/writes.js';
@@ -106,6 +107,7 @@ export class StoredWriter<C extends StoredChange> {
     let isMarked = false;
     const apply: Apply<C> = async (transaction, groups) => {
       const definition = await keys.readableDefinition(transaction);
+      if (definition !== undefined) mustKeepVersion(keys, definition);
       isMarked = definition !== undefined && definition.indexes.length > 0;
       if (definition !== undefined && isMarked) {
         transaction.put(keys.definitionKey, encodeDefinition(withStaleIndexes(definition)));

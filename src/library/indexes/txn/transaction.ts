@@ -18,6 +18,7 @@ import { afterEarlierWrites } from '../write/collection-writes.js';
 import { insertOf } from '../write/insert.js';
 import { modifiedRow } from '../write/modify.js';
 import { DELETED, rangeWriteOf, type Write, WRITE_NAMES, writeOf } from '../write/writes.js';
+import { checkedReads } from './checked-reads.js';
 import { Scope } from './scope.js';
 
 /** What a transaction needs of a defined collection. */
@@ -81,17 +82,18 @@ export function modifyOnCluster(
 export class DefinedTransactionView {
   readonly #scope: Scope;
   readonly #keys: CollectionKeys;
-  readonly #rows: DecodedReads;
+  readonly #view: DecodedReads;
 
   constructor(scope: Scope, { keys, rows }: DefinedPlace) {
     this.#scope = scope;
     this.#keys = keys;
-    this.#rows = scope.host.viewIn(scope.transaction, rows);
+    const view = scope.host.viewIn(scope.transaction, rows);
+    this.#view = scope.host.isEmbedded ? view : checkedReads(scope, keys, view);
   }
 
-  /** See `Scope.readAhead`. The format of the view refuses the keys of an outdated handle (current-rows.ts). */
+  /** See `Scope.readAhead`. */
   static readAhead(view: DefinedTransactionView, key: unknown): Promise<RowEntry | undefined> {
-    return view.#scope.readAhead(view.#keys, view.#rows.format.pooledKeyOf(key));
+    return view.#scope.readAhead(view.#keys, view.#keys.format.pooledKeyOf(key));
   }
 
   get isOpen(): boolean {
@@ -149,6 +151,12 @@ export class DefinedTransactionView {
 
   #read(call: Exclude<keyof DecodedReads, 'scan' | 'format'>, ...args: unknown[]): unknown {
     return this.#scope.readRows((...own) => this.#rows[call](...own), ...args);
+  }
+
+  /** An embedded transaction checks the definition before its first read. On a cluster, the view does that. */
+  get #rows(): DecodedReads {
+    if (this.#scope.host.isEmbedded) void this.#scope.checkRows(this.#keys);
+    return this.#view;
   }
 
   put(key: unknown, value: unknown, options?: PutOptions): void {
