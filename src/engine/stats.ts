@@ -313,6 +313,7 @@ function writeStats({ core, queue, background }: StatsInput) {
     hot_key_limited: core.hotKeys.writes?.refused ?? 0,
     is_failed: queue?.isFailed ?? false,
     sync_latency: (counters?.syncTimes ?? NONE).figures(),
+    slow: counters?.slow.list() ?? [],
   };
 }
 

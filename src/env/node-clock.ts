@@ -10,6 +10,7 @@ const DELAY_MS_MAX = 0x7fff_ffff;
 type Timers = Pick<typeof realTimers, 'setTimeout' | 'clearTimeout' | 'setImmediate'>;
 
 export class NodeClock implements Clock {
+  readonly isReal = true;
   readonly #timers: Timers;
 
   /** Tests may pass `timers` to replace Node's. */

@@ -142,7 +142,7 @@ const SERVERS: ReadonlySet<string> = new Set([
 
 /** The other commands that change nothing in a cluster. */
 const CLUSTER_READS: ReadonlySet<string> = new Set([
-  ...['get', 'stats', 'stores', 'regions', 'regions:explain', 'regions:verify', 'pd:operators', 'pd:members'],
+  ...['get', 'slow', 'stats', 'stores', 'regions', 'regions:explain', 'regions:verify', 'pd:operators', 'pd:members'],
   ...['cluster:info', 'migrate:status', 'recover:plan'],
   ...['role:list', 'user:list', 'user:export'],
 ]);

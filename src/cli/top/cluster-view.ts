@@ -1,6 +1,9 @@
 /** The `nokv top` view of a cluster: its stores, and the unhealthy or busiest regions. */
 
-import { formatBytes } from '../../base/text/units.js';
+import { formatBytes, formatDuration } from '../../base/text/units.js';
+import { type Call, labelOf, READ_CALLS, WRITE_CALLS } from '../../cluster/rpc/messages/calls.js';
+import type { NodeSummary } from '../../cluster/rpc/node-views.js';
+import { p99Ms } from '../../env/metrics/stats-fields.js';
 import type { ClusterSurvey, RegionSurvey, StoreSurvey } from '../../tools/diagnose/survey.js';
 import { right, shortened, type Table } from '../format/table.js';
 import { bytes } from '../reports/stats-text.js';
@@ -12,17 +15,54 @@ const KEY_WIDTH = 20;
 
 export type ClusterSample = ReturnType<typeof clusterSample>;
 
-const METRICS: readonly Metric<ClusterSample>[] = [
+/** The percentiles of the requests since the previous sample. They are null without requests, or without an answer. */
+interface StoreLatency {
+  readonly read_p99_ms: number | null;
+  readonly write_p99_ms: number | null;
+}
+
+type TopSample = Omit<ClusterSample, 'stores'> & { stores: (ClusterSample['stores'][number] & StoreLatency)[] };
+
+const METRICS: readonly Metric<TopSample>[] = [
   { name: 'READS/s', value: (sample) => sample.reads_per_second, format: String },
   { name: 'WRITES/s', value: (sample) => sample.writes_per_second, format: String },
   { name: 'STORES-UP', value: (sample) => sample.stores_up, format: String },
   { name: 'REGIONS', value: (sample) => sample.regions, format: String },
   { name: 'SIZE', value: (sample) => sample.bytes, format: formatBytes },
+  { name: 'READ-P99', value: (sample) => highest(sample, 'read_p99_ms'), format: formatDuration },
+  { name: 'WRITE-P99', value: (sample) => highest(sample, 'write_p99_ms'), format: formatDuration },
 ];
 
-/** `survey` queries the cluster once. */
-export function clusterView(survey: () => Promise<ClusterSurvey>): View<ClusterSample> {
-  return { metrics: METRICS, sample: async () => clusterSample(await survey()), details };
+function highest({ stores }: TopSample, name: keyof StoreLatency): number | null {
+  const known = stores.flatMap((store) => store[name] ?? []);
+  return known.length === 0 ? null : Math.max(...known);
+}
+
+/** `survey` queries the cluster once. `summaryOf` queries one store, and resolves to undefined without an answer. */
+export function clusterView(
+  survey: () => Promise<ClusterSurvey>,
+  summaryOf: (address: string) => Promise<NodeSummary | undefined>,
+): View<TopSample> {
+  const previous = new Map<number, NodeSummary | undefined>();
+  const withLatency = async (store: ClusterSample['stores'][number]): Promise<TopSample['stores'][number]> => {
+    const before = previous.get(store.id);
+    const now = store.state === 'down' ? undefined : await summaryOf(store.address);
+    previous.set(store.id, now);
+    const [reads, writes] = [p99Between(READ_CALLS, before, now), p99Between(WRITE_CALLS, before, now)];
+    return { ...store, read_p99_ms: reads, write_p99_ms: writes };
+  };
+  const sample = async (): Promise<TopSample> => {
+    const totals = clusterSample(await survey());
+    return { ...totals, stores: await Promise.all(totals.stores.map(withLatency)) };
+  };
+  return { metrics: METRICS, sample, details };
+}
+
+function p99Between(kinds: readonly Call['kind'][], before?: NodeSummary, now?: NodeSummary): number | null {
+  if (before === undefined || now === undefined) return null;
+  const histograms = ({ latency }: NodeSummary): unknown[] => kinds.map((kind) => latency[labelOf(kind)]);
+  // The counters of a store that has restarted begin at 0 again.
+  return p99Ms(histograms(now), before.startedMs === now.startedMs ? histograms(before) : []);
 }
 
 /** Returns the totals of a survey, and the figures of its stores and busiest regions. */
@@ -90,10 +130,15 @@ export function storeTable(stores: readonly ClusterSample['stores'][number][]): 
   };
 }
 
-async function details({ stores, top_regions: regions }: ClusterSample): Promise<string[]> {
+async function details({ stores, top_regions: regions }: TopSample): Promise<string[]> {
   const { columns, rows } = storeTable(stores);
+  const p99 = (ms: number | null): string => (ms === null ? '-' : formatDuration(ms));
+  const latencies = stores.map((store) => [p99(store.read_p99_ms), p99(store.write_p99_ms)]);
   return [
-    ...(await section(columns, rows)),
+    ...(await section(
+      [...columns, right('R-P99'), right('W-P99')],
+      rows.map((row, i) => [...row, ...(latencies[i] ?? [])]),
+    )),
     ...(await section(
       ['REGION', 'FROM', ...['LEADER', 'READS/s', 'WRITES/s', 'SIZE'].map(right), 'STATE'],
       regions.map((region) => [

@@ -448,6 +448,11 @@ export class PeerRequests {
     return answered.length > 0;
   }
 
+  /** Tells the traces of requests that the entries up to `index` have become durable on this store, or committed. */
+  onProgress(step: 'durableMs' | 'committedMs', index: number): void {
+    this.#proposals.markProgress(step, index);
+  }
+
   /** Records the read indexes that a quorum has confirmed. */
   onReadStates(states: readonly ReadState[]): void {
     this.#reads.confirm(states);

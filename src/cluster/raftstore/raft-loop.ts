@@ -223,6 +223,7 @@ export class RaftLoop {
    */
   #apply(peer: Peer, message: Message, mayWait: boolean): void {
     const { applier } = this.#host;
+    peer.requests.onProgress('committedMs', message.entries.at(-1)?.index ?? 0);
     const isAnswered = !applier.isRunning && peer.requests.onCommitted(message.entries);
     if (isAnswered) this.#answeredInIteration = this.#state.counters.turns;
     applier.add(peer, message, mayWait || isAnswered);
@@ -281,6 +282,8 @@ export class RaftLoop {
     if (!this.#isActive(peer)) return;
     this.#due.add(peer);
     for (const message of responses) {
+      // A leader acknowledges its own entries when they are durable.
+      if (message.type === MSG_APP_RESP) peer.requests.onProgress('durableMs', message.index);
       if (message.to === peer.region.peerId) peer.step(message);
       else this.send(peer, message);
     }

@@ -21,6 +21,7 @@ import { HardState, type Snapshot } from '../../raft/core/index.js';
 import type { RaftLogStore } from '../../raft/log/raft-log-store.js';
 import type { Witness } from '../rpc/messages/kv.js';
 import type { ReplicaRole } from '../rpc/messages/status.js';
+import type { SlowRequests } from '../rpc/slow/slow-requests.js';
 import type { ClusterState } from './cluster/cluster-state.js';
 import { storedFrozenPeers } from './cluster/frozen-row.js';
 import { regionPut } from './cluster/initial-metadata.js';
@@ -39,6 +40,7 @@ import type { StoreTimestamps } from './time/store-timestamps.js';
 export interface RegionsHost extends PeerHost {
   readonly log: RaftLogStore;
   readonly fitness: Fitness;
+  readonly slow: SlowRequests;
   /**
    * Starts a Raft snapshot for the peer `to` of this leader's region. Returns undefined if the store cannot send one
    * now.
@@ -65,6 +67,7 @@ export interface PendingReplica {
 
 export class Regions {
   readonly alarms: Alarms;
+  readonly slow: SlowRequests;
   readonly logLag: LogLag;
   readonly cluster: ClusterState;
   readonly fitness: Fitness;
@@ -86,6 +89,7 @@ export class Regions {
   constructor(host: RegionsHost) {
     this.#host = host;
     this.alarms = new Alarms(host.env);
+    this.slow = host.slow;
     this.logLag = new LogLag(host.env.clock);
     this.cluster = host.cluster;
     this.fitness = host.fitness;

@@ -184,9 +184,11 @@ function settleHandler(
     const needsCommitTs = call.step === 'commit-above' && call.commitTs > 0;
     if (!needsCommitTs || outcome !== ENQUEUE || peer?.isLeader !== true) return outcome;
     // The decision releases locks, so it is recorded even if the caller has left during the wait for PD.
-    return withCommitTs(regions.timestamps, call, peer.clock.nowMs()).then((commit) =>
-      router.handle({ ...request, call: commit }, () => false),
-    );
+    request.trace?.enter('timestamp');
+    return withCommitTs(regions.timestamps, call, peer.clock.nowMs()).then((commit) => {
+      request.trace?.enter('queue');
+      return router.handle({ ...request, call: commit }, () => false);
+    });
   };
 }
 

@@ -9,7 +9,9 @@ import type { RaftLogStore } from '../../raft/log/raft-log-store.js';
 import { hostOf } from '../rpc/address.js';
 import type { Pd } from '../rpc/messages/pd.js';
 import type { PeerMessage } from '../rpc/messages/peer.js';
+import { isPdStore } from '../rpc/pd-region.js';
 import type { Transport } from '../rpc/services.js';
+import { SlowRequests } from '../rpc/slow/slow-requests.js';
 import { AdminCommands } from './admin/admin-commands.js';
 import { Handover } from './admin/handover.js';
 import { Merges } from './admin/merge.js';
@@ -206,8 +208,10 @@ export class StoreComponents {
     });
     const sizes = this.#sizes;
     const space = new DiskSpace({ storeId, db, log, logShare, fitness, transport, sizes });
+    const engine = db.db.parts.writeQueueOrThrow('open').counters.slow;
     return new Regions({
       env,
+      slow: new SlowRequests(env, { engine, isKeyless: isPdStore(storeId) }),
       db,
       log,
       cluster,
@@ -365,6 +369,7 @@ export class StoreComponents {
     return new LogSyncer({
       clock: this.env.clock,
       awakeClock: this.awakeClock,
+      slow: this.regions.slow,
       log: this.log,
       respond: (peer, responses) => {
         this.loop.respond(peer, responses);

@@ -170,6 +170,7 @@ export class Store implements StoreService {
   }
 
   #scheduleTick(): void {
+    this.regions.slow.thread.tick(this.options.times.tickMs);
     this.#env.clock.setTimer(this.options.times.tickMs, () => {
       if (this.#isClosed) return;
       this.#scheduleTick();

@@ -19,6 +19,11 @@ export interface NodeSummary {
   readonly startedMs: number;
   /** The latencies since then, by kind of call. */
   readonly latency: Readonly<Record<string, DurationMetrics>>;
+  /**
+   * The number of seconds within RECENT_SLOW_MS in which a slow request has ended. Absent in 0.10.0, which records no
+   * slow requests.
+   */
+  readonly slowSeconds?: number | undefined;
   /** The dates of the certificate or its CA, whichever is due for renewal first. Absent without TLS. */
   readonly certificate?: { readonly renewMs: number; readonly expiresMs: number } | undefined;
   /** The private files that all users of the machine may read. */

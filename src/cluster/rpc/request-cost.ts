@@ -3,7 +3,7 @@
  */
 
 import { KIB, MIB } from '../../base/limits.js';
-import type { Call, Failure } from './messages/calls.js';
+import type { Call, Failure, Result } from './messages/calls.js';
 import { isBulkCall } from './messages/ingest.js';
 import { type Condition, isPlainWrite, type RowOperation, type WriteCall } from './messages/kv.js';
 import type { PrewriteCall } from './messages/txn.js';
@@ -48,6 +48,19 @@ const TRANSACTION_STEPS: ReadonlySet<Call['kind']> = new Set([
 
 export function sizeOfOperations(operations: readonly RowOperation[]): number {
   return operations.reduce((sum, one) => sum + one.key.length + (one.type === 'put' ? one.value.length : 0), 0);
+}
+
+/** Returns the size of the rows in a result, with an overhead of `rowBytes` for each. */
+export function sizeOfResult(result: Result, rowBytes: number): number {
+  if (result.kind === 'backup') return result.table?.content.length ?? 0;
+  if (result.kind === 'execute') return result.output?.length ?? 0;
+  let bytes = 0;
+  if (result.kind === 'get') {
+    for (const found of result.values) if (found !== undefined) bytes += rowBytes + found.value.length;
+  } else if (result.kind === 'scan' || result.kind === 'changes') {
+    for (const { key, value } of result.rows) bytes += rowBytes + key.length + (value?.length ?? 0);
+  }
+  return bytes;
 }
 
 /** `bytes` is the size of the call's payload. */

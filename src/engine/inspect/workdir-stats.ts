@@ -180,6 +180,7 @@ const NO_WRITE: WorkdirStats['write'] = {
   hot_key_limited: null,
   is_failed: null,
   sync_latency: NO_LATENCY,
+  slow: [],
 };
 
 /** Returns the hot-key metrics with null values, because only a running database tracks hot keys. */

@@ -59,6 +59,10 @@ export class WriteWaiters {
   #bytes = 0;
   /** The monotonic time at which the current stall began. */
   #stallStartMs: number | undefined = undefined;
+  /** The parts of the current stall in which the writes waited for a reservation, and for an ingest. */
+  #stallWaits = { lock: 0, queue: 0 };
+  /** The monotonic time at which the stalled writes were last retried. */
+  #retriedMs = 0;
   #rowsSincePause = 0;
   #isPaused = false;
   /** The syncs for which the first waiter has paused. */
@@ -318,7 +322,8 @@ export class WriteWaiters {
 
   /** Retries the waiting writes, because room may have become available or a reservation may have ended. */
   resume(): void {
-    const wasPaused = this.#isPaused;
+    const [wasPaused, bytes] = [this.#isPaused, this.#bytes];
+    this.#countStallWait();
     this.#isPaused = false;
     this.#blocker = this.#awaited = undefined;
     this.#isResuming = true;
@@ -328,18 +333,32 @@ export class WriteWaiters {
     // Remove them with one splice. A shift for each would take quadratic time on a long queue.
     for (const waiter of this.#waiting.splice(0, placed)) this.#bytes -= waiter.bytes;
     if (!this.isBlocked) this.#onUnblocked(placed + this.#waiting.length);
-    if (this.#waiting.length === 0 || this.isPaused) this.#endStall();
+    if (this.#waiting.length === 0 || this.isPaused) this.#endStall(bytes);
     else if (wasPaused) this.#beginStall();
   }
 
   #beginStall(): void {
-    this.#stallStartMs = this.#env.clock.monotonicMs();
+    this.#stallStartMs = this.#retriedMs = this.#env.clock.monotonicMs();
+    this.#stallWaits = { lock: 0, queue: 0 };
     this.#counters.stalls++;
   }
 
-  #endStall(): void {
+  #countStallWait(): void {
     if (this.#stallStartMs === undefined) return;
-    this.#counters.stallMs += this.#env.clock.monotonicMs() - this.#stallStartMs;
+    const nowMs = this.#env.clock.monotonicMs();
+    if (this.isBlocked) this.#stallWaits.lock += nowMs - this.#retriedMs;
+    else if (this.#isHeld) this.#stallWaits.queue += nowMs - this.#retriedMs;
+    this.#retriedMs = nowMs;
+  }
+
+  /** `bytes` is the size of the writes that have waited. */
+  #endStall(bytes: number): void {
+    if (this.#stallStartMs === undefined) return;
+    const ms = this.#env.clock.monotonicMs() - this.#stallStartMs;
+    const { lock, queue } = this.#stallWaits;
+    this.#counters.stallMs += ms;
+    // In the rest of the time, the writes have waited for a flush or a compaction.
+    this.#counters.slow.addOwn('stall', ms, { lock, queue, disk: ms - lock - queue }, bytes);
     this.#stallStartMs = undefined;
   }
 

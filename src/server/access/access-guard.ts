@@ -30,9 +30,10 @@ import { encryptionRuleOf } from '../../cluster/rpc/messages/key-rule.js';
 import type { NodeStatus, RegionStatus } from '../../cluster/rpc/messages/status.js';
 import type { RpcServerOptions } from '../../cluster/rpc/net/server.js';
 import type { AccessControl, StoreService } from '../../cluster/rpc/services.js';
+import { SLOW_VIEW, slowViewFor } from '../../cluster/rpc/slow/slow-view.js';
 import { FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
 import type { ReachedCluster } from '../../library/client/reach-cluster.js';
-import { isAdminAction, type Need, needOf } from './call-rules.js';
+import { isAdminAction, mayReadKey, type Need, needOf } from './call-rules.js';
 import { LockDelegate } from './lock-delegate.js';
 import { TimestampPacer } from './timestamp-pacer.js';
 
@@ -138,6 +139,10 @@ export class AccessGuard implements AccessControl {
     // because the user's roles may have changed since then.
     if (call.kind === 'timestamp' && result?.kind === 'numbers' && result.first <= call.above) {
       return Promise.resolve(this.#respond(NOT_ISSUED));
+    }
+    if (call.kind === 'view' && call.name === SLOW_VIEW && result?.kind === 'view') {
+      const json = slowViewFor(result.json, (key, family) => mayReadKey(permissions, key, family));
+      return Promise.resolve({ ...response, result: { ...result, json } });
     }
     if (permissions.writable.isAll) return undefined;
     if (failure?.code === 'NOKV_KEY_LOCKED') {

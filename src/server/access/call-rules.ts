@@ -196,6 +196,11 @@ const isUserFamily = (family: number): boolean =>
  */
 const hasHiddenFamily = (keys: KeySet, family: number): boolean => keys.isAll && ROW_FAMILIES.includes(family);
 
+/** True if the caller may see a key. A key of an unknown column family needs a grant of all keys. */
+export function mayReadKey(caller: Permissions, key: Uint8Array, family: number | undefined): boolean {
+  return family === undefined ? caller.readable.isAll : hasRow(caller, caller.readable, family, key);
+}
+
 function hasRow(caller: Permissions, keys: KeySet, family: number, key: Uint8Array): boolean {
   if (isUserFamily(family)) return keys.has(key);
   const isCatalog = family === FAMILY_REPLICATED_SYSTEM && compareArrays(key, CATALOG_KEY) === 0;

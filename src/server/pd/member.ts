@@ -95,7 +95,7 @@ export async function startPdMember(env: Env, options: PdMemberOptions): Promise
     service = new PdService(env, opened, { scheduling, servesWithoutReports, localViews });
     provide(service.records);
     const access = secret && new AccessGuard(env, { opened, service, auditLog });
-    const serverOptions = { storeId, tls, secret, access, allowEverybody, checkCaller };
+    const serverOptions = { storeId, tls, secret, access, allowEverybody, checkCaller, slow: opened.regions.slow };
     const server = await serveRpc(env, listen, serverOptions, service);
     const stopRepair = startReplicaRepair(env, opened, transport, options);
     const closeAll = closerOf(opened, server, close);

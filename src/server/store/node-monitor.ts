@@ -13,6 +13,7 @@ import { plainSetAsideDirectories } from '../../cluster/raftstore/lifecycle/set-
 import type { Peer } from '../../cluster/raftstore/peer.js';
 import { ALARM_KINDS } from '../../cluster/rpc/messages/alarms.js';
 import { NODE_STATS_VIEW, NODE_VIEW, type NodeSummary } from '../../cluster/rpc/node-views.js';
+import { SLOW_VIEW } from '../../cluster/rpc/slow/slow-view.js';
 import { CURRENT_NAME } from '../../engine/files/file-names.js';
 import { isReadableByAll } from '../../env/private-files.js';
 import { processMetrics, runtimeText } from '../../env/process-facts.js';
@@ -64,6 +65,7 @@ export class NodeMonitor {
   readonly view = (name: string): string | undefined => {
     if (this.#started === undefined) return undefined;
     if (name === NODE_STATS_VIEW) return JSON.stringify(redactedCopy({ ...this.stats(), process: processMetrics() }));
+    if (name === SLOW_VIEW) return this.#started.node.regions.slow.view();
     if (name !== NODE_VIEW) return undefined;
     const { node, extras, ms } = this.#started;
     const [due] = (this.#tlsStats()?.certificates ?? []).toSorted((a, b) => a.renew_ms - b.renew_ms);
@@ -72,6 +74,7 @@ export class NodeMonitor {
       runtime: runtimeText(),
       startedMs: ms,
       latency: node.server.times.latency(),
+      slowSeconds: node.regions.slow.slowSeconds,
       certificate: due && { renewMs: due.renew_ms, expiresMs: due.expires_ms },
       exposedFiles: this.#exposedFiles(),
       plainFolders: node.db.db.parts.env.encryption && plainSetAsideDirectories(this.#env.fs, this.#options.workdir),

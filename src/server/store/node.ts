@@ -157,12 +157,12 @@ export async function startNode(env: Env, options: NodeOptions): Promise<Cluster
     provide(service);
     const connect = connectorOf(env, options, opened);
     access = secret && new AccessGuard(env, { opened, service, connect, auditLog: options.auditLog });
-    const { alarms } = opened.regions;
+    const { alarms, slow } = opened.regions;
     const onOverload = (detail: string): void => {
       if (detail === '') alarms.clear('overloaded');
       else alarms.raise('overloaded', detail);
     };
-    const serverOptions = { storeId, tls, secret, access, onOverload, allowEverybody, clientsRoom, checkCaller };
+    const serverOptions = { storeId, tls, secret, access, onOverload, allowEverybody, clientsRoom, checkCaller, slow };
     const server = await serveRpc(env, options.listen, serverOptions, service);
     pd?.reportLoad(loadReaderOf(env.clock, opened, server.times));
     if (pd !== undefined) ({ janitor, splitter } = startBackgroundTasks(env, options, opened, pd));

@@ -15,7 +15,7 @@ import { percentileMs } from '../../env/metrics/stats-fields.js';
 import { ClusterAdmin } from '../../library/client/admin/cluster-admin.js';
 import type { OverviewHost } from '../../server/pd/serve-pd.js';
 import { ClusterSurveyor } from './cluster-surveyor.js';
-import { backupsIn, fetchSummary } from './node-summaries.js';
+import { backupsIn, fetchSummary, withSummaries } from './node-summaries.js';
 import type { ClusterSurvey } from './survey.js';
 
 const NODES_FRESH_MS = 4_000;
@@ -147,9 +147,11 @@ async function findingsOf(host: OverviewHost, diagnose: Diagnose): Promise<reado
   }
   const cluster = host.members.map(({ address }) => address).join(',');
   try {
-    const survey = await ClusterSurveyor.asNode(cluster, host.credentials).survey();
+    const surveyor = ClusterSurveyor.asNode(cluster, host.credentials);
+    const survey = await surveyor.survey();
+    const { slowSeconds } = await withSummaries(surveyor.admin, survey, host.credentials.env.clock);
     // The page lists the alarms in a section of their own.
-    return diagnose(survey).filter(({ id }) => survey.alarms.every(({ kind }) => kind !== id));
+    return diagnose({ ...survey, slowSeconds }).filter(({ id }) => survey.alarms.every(({ kind }) => kind !== id));
   } catch (error) {
     if (!(error instanceof NokvError)) throw error;
     return [notChecked(error.message)];

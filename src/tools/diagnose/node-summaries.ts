@@ -38,8 +38,8 @@ export function nodesOf(survey: ClusterSurvey): (StoreAddress & { readonly isUp:
 }
 
 /**
- * Completes a survey with what only the nodes' summaries have: their exposed files, their plain folders, and the state
- * of the backups.
+ * Completes a survey with what only the nodes' summaries have: their exposed files, their plain folders, their slow
+ * requests, and the state of the backups.
  */
 export async function withSummaries(
   admin: ClusterAdmin,
@@ -59,7 +59,10 @@ export async function withSummaries(
     .filter(({ storeId }) => encrypted.has(storeId))
     .flatMap(({ storeId, view }) => (view?.plainFolders ?? []).map((path) => `${nodeNameOf(storeId)}: ${path}`));
   const summaries = answers.flatMap(({ view }) => view ?? []);
-  return { ...survey, exposedFiles, plainFolders, backups: backupsIn(summaries, clock.nowMs()) };
+  const slowSeconds = Object.fromEntries(
+    answers.map(({ storeId, view }) => [nodeNameOf(storeId), view?.slowSeconds ?? 0]),
+  );
+  return { ...survey, exposedFiles, plainFolders, slowSeconds, backups: backupsIn(summaries, clock.nowMs()) };
 }
 
 /** A node may have missed the last backup or the last reports of a follower, so the newest answer counts. */

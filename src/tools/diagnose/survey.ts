@@ -158,6 +158,8 @@ export interface ClusterSurvey {
   readonly plainMembers?: readonly string[] | undefined;
   /** The folders in which encrypted stores have set plain files aside. Absent if the survey did not ask. */
   readonly plainFolders?: readonly string[] | undefined;
+  /** The `slowSeconds` of the nodes' summaries, by the name of the node. Absent if the survey did not ask. */
+  readonly slowSeconds?: Readonly<Record<string, number>> | undefined;
   /** Absent if the survey did not ask. */
   readonly indexes?: IndexSurvey | undefined;
   /** Descriptions of what the survey could not check. */

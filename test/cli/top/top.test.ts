@@ -52,13 +52,16 @@ describe('the views of nokv top', () => {
       [regionStatus(1, ['', ''], [1, 2, 3], { traffic })],
       undefined,
     );
-    const view = clusterView(() => Promise.resolve(clusterSurvey(statuses, undefined, 0)));
+    const view = clusterView(
+      () => Promise.resolve(clusterSurvey(statuses, undefined, 0)),
+      () => Promise.resolve(undefined),
+    );
     const sample = await view.sample();
     expect(sample).toMatchObject({
       writes_per_second: 30,
       state: '1 store down, 1 region degraded',
     });
-    expect(sample && (await view.details(sample)).join('\n')).toMatch(/^3 +s3 +down( +-){5}$/m);
+    expect(sample && (await view.details(sample)).join('\n')).toMatch(/^3 +s3 +down( +-){7}$/m);
   });
 });
 

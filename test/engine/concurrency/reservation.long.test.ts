@@ -433,6 +433,7 @@ describe('a reservation', () => {
     expect(db.stats().write).toMatchObject({
       reservation_stall_count: 2,
       reservation_stall_ms: 1500,
+      slow: [{ call: 'stall', cause: 'lock', count: 2, duration_ms: 1200, total_ms: 1500 }],
     });
     const lines = env.log.of('writes waited for a slow transaction on a hot key');
     expect(lines).toMatchObject([{ level: 'warn', fields: { ms: 1200, writes: 1 } }]);

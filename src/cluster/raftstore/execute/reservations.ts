@@ -98,6 +98,14 @@ export class Reservations<Request> {
     return this.#queue.map(({ request }) => request);
   }
 
+  /** Yields the waiting requests that a holder is known to block, each with the id of that holder. */
+  *blockers(): Iterable<[Request, number]> {
+    for (const waiter of this.#queue) {
+      const blocker = waiter.blocker ?? this.#blockerOf(waiter, waiter.leaseMs === undefined);
+      if (blocker !== undefined) yield [waiter.request, blocker.holder];
+    }
+  }
+
   /** True if a plain write has to wait. */
   blocksWrite(needs: Needs): boolean {
     return this.#blockerOf(needs, true) !== undefined;

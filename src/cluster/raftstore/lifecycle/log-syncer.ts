@@ -7,6 +7,7 @@ import type { Clock } from '../../../base/env.js';
 import { DurationHistogram } from '../../../base/time/duration-histogram.js';
 import type { Message } from '../../../raft/core/index.js';
 import type { RaftLogStore } from '../../../raft/log/raft-log-store.js';
+import type { SlowRequests } from '../../rpc/slow/slow-requests.js';
 import { RecentSyncs, type SyncSummary } from '../fitness/recent-syncs.js';
 import type { Peer } from '../peer.js';
 
@@ -14,6 +15,7 @@ export interface LogSyncerHost {
   readonly clock: Clock;
   /** The clock by which the disk counts as slow or hung (awake-clock.ts). */
   readonly awakeClock: Pick<Clock, 'monotonicMs'>;
+  readonly slow: Pick<SlowRequests, 'thread' | 'log'>;
   readonly log: RaftLogStore;
   /** Delivers responses whose record is durable. */
   respond(peer: Peer, responses: readonly Message[]): void;
@@ -67,20 +69,25 @@ export class LogSyncer {
   }
 
   sync(): void {
-    const { clock, awakeClock, log, wake, onFailure } = this.#host;
+    const { clock, awakeClock, slow, log, wake, onFailure } = this.#host;
     this.#releaseResponses();
     // The needed record may not have been written yet, if the disk is full or the log rotates.
     const due = Math.min(this.#neededRecord, log.written);
     if (this.isSyncing || due <= log.synced) return;
     this.isSyncing = true;
     const beganMs = clock.monotonicMs();
+    const runningMs = slow.thread.watch(beganMs);
     this.#sinceMs = awakeClock.monotonicMs();
     this.syncs++;
     log.sync().then(
       () => {
         this.isSyncing = false;
         this.isHung = false;
-        this.times.record(clock.monotonicMs() - beganMs);
+        const endMs = clock.monotonicMs();
+        this.times.record(endMs - beganMs);
+        // A block of the thread has a record of its own, so only the time of the disk counts.
+        const diskMs = slow.thread.runningMs(endMs) - runningMs;
+        slow.log.addSync(diskMs, diskMs);
         const nowMs = awakeClock.monotonicMs();
         this.#recent.record(nowMs - this.#sinceMs, nowMs);
         this.#releaseResponses();

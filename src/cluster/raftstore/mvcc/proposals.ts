@@ -18,6 +18,7 @@ import { ROW_FAMILIES } from '../../../engine/key.js';
 import type { CommitRecord } from '../../../engine/store-rows/transaction-rows.js';
 import type { Entries, Entry } from '../../../raft/core/index.js';
 import type { TransactionId } from '../../rpc/messages/txn.js';
+import type { EntryProgress } from '../../rpc/slow/request-trace.js';
 import { hasOnlyRows, type RequestRecord, type RegionEntry } from '../region/entry.js';
 import type { Ingest } from '../region/ingest.js';
 import type { RegionMeta } from '../region/metadata.js';
@@ -41,6 +42,8 @@ export interface Proposal {
   readonly changes: TransactionChanges;
   /** The `rowName` of each operation, as far as it has been needed. */
   readonly names: string[];
+  /** Absent if no traced write waits for the entry. */
+  readonly progress?: EntryProgress | undefined;
   /** The log index, or 0 until the Raft core has appended the entry. */
   index: number;
   /** The term in which the entry was proposed. */
@@ -145,6 +148,21 @@ export class Proposals {
 
   get answered(): number {
     return this.#answered;
+  }
+
+  /** Notes the time of a step in the proposals up to a log index that have not passed it yet. */
+  markProgress(step: 'durableMs' | 'committedMs', upTo: number): void {
+    for (let i = this.#placed - 1; i >= 0; i--) {
+      const { index, progress } = this.#list[i] as Proposal;
+      if (progress === undefined || index > upTo) continue;
+      if (progress[step] >= 0) return;
+      progress[step] = progress.thread.runningMs();
+    }
+  }
+
+  /** Returns the progress of the last traced proposal up to a log index. */
+  progressUpTo(upTo: number): EntryProgress | undefined {
+    return this.#list.findLast(({ index, progress }) => progress !== undefined && index > 0 && index <= upTo)?.progress;
   }
 
   /** The last proposal that has been answered but not applied. */

@@ -32,6 +32,7 @@ import {
   type WriteCall,
 } from '../../rpc/messages/kv.js';
 import type { PrewriteCall, RowKey, TransactionId } from '../../rpc/messages/txn.js';
+import type { EntryProgress } from '../../rpc/slow/request-trace.js';
 import type { RequestRecord } from '../region/entry.js';
 import type { Ingest } from '../region/ingest.js';
 import type { RegionMeta } from '../region/metadata.js';
@@ -156,6 +157,8 @@ export class EntryDraft {
   ingest: Ingest | undefined = undefined;
   /** True if the entry issues its version as a timestamp. It then takes no other request. */
   isTimestamp = false;
+  /** Set by the first traced write that waits for the entry. */
+  progress: EntryProgress | undefined = undefined;
   /** The last change of each row among the first `#indexed` operations, by `rowName`. */
   #index: Map<string, BatchOperation> | undefined;
   #indexed = 0;

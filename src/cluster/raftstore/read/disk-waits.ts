@@ -43,6 +43,7 @@ export class DiskWaits {
     });
     if (!(outcome instanceof Promise)) return;
     hasWaited = true;
+    read.request.trace?.enter('disk');
     this.#waiting.set(read, fetches);
     this.#simulation?.reach('read waits for the disk');
   }

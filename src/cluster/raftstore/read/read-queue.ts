@@ -61,6 +61,7 @@ import type { Call, Result } from '../../rpc/messages/calls.js';
 import type { ExecuteCall } from '../../rpc/messages/execute.js';
 import type { GetCall, ReadSnapshot, ScanCall, Witness } from '../../rpc/messages/kv.js';
 import type { ValidateCall } from '../../rpc/messages/txn.js';
+import { RequestTrace } from '../../rpc/slow/request-trace.js';
 import type { ClusterState } from '../cluster/cluster-state.js';
 import type { ExecutionHost } from '../execute/call-rows.js';
 import { ReadRows } from '../execute/read-rows.js';
@@ -196,6 +197,14 @@ interface InWorker {
 }
 type Found = Result | Proposal | NotYet | LockAhead | InWorker;
 
+/** Tells the trace of a read what it waits for after an evaluation. */
+function traceNextWait(trace: RequestTrace, result: Found): void {
+  if (typeof result === 'symbol') trace.enter(result === NEEDS_TIMESTAMP ? 'timestamp' : 'replication');
+  else if ('kind' in result) return;
+  else if ('entry' in result) trace.enter(result.progress ?? 'replication');
+  else trace.enter('lockAhead' in result ? 'timestamp' : 'disk');
+}
+
 const staleSnapshot = (reason: string): NokvError =>
   new NokvError('NOKV_CHANGED', `Cannot read at this snapshot: ${reason}`, {
     hint: 'Start the read again',
@@ -281,7 +290,7 @@ export class ReadQueue {
         continue;
       }
       this.#host.env.simulation?.reach('witness confirms a read');
-      this.#readable.push({ index, reads: [read] });
+      this.#addReadable(index, [read]);
     }
     if (covered.length > 0) this.#shareConfirmation(covered);
     this.answer();
@@ -293,10 +302,11 @@ export class ReadQueue {
     const isValid = latest !== undefined && latest.term === this.#host.leaderTerm();
     if (isValid && latest.index > 0) {
       this.#host.env.simulation?.reach('read shares an earlier confirmation');
-      this.#readable.push({ index: latest.index, reads });
+      this.#addReadable(latest.index, reads);
       return;
     }
     const group = (isValid ? this.#confirming.get(latest.number) : undefined) ?? this.#waiting;
+    RequestTrace.enterAll(reads, 'replication');
     for (const read of reads) group.push(read);
   }
 
@@ -357,6 +367,8 @@ export class ReadQueue {
     const reads = this.#waiting;
     this.#waiting = [];
     this.#confirming.set(number, reads);
+    // A read that is queued again keeps the wait for which it was held back.
+    RequestTrace.enterAll(reads, 'replication', 'queue');
     this.#host.readIndex(context);
   }
 
@@ -368,9 +380,16 @@ export class ReadQueue {
       if (reads === undefined) continue;
       this.#confirming.delete(number);
       if (this.#latest?.number === number) this.#latest.index = index;
-      this.#readable.push({ index, reads });
+      this.#addReadable(index, reads);
     }
     this.answer();
+  }
+
+  #addReadable(index: number, reads: readonly PendingRequest[]): void {
+    const { region, proposals } = this.#host;
+    this.#readable.push({ index, reads });
+    // Followers can commit an entry that is not durable on this store yet. The reads then wait for its disk.
+    if (index > region.applied) RequestTrace.enterAll(reads, proposals.progressUpTo(index) ?? 'queue');
   }
 
   /** Answers the reads whose index has been applied, and those whose blocking entry is no longer in flight. */
@@ -418,11 +437,12 @@ export class ReadQueue {
       return;
     }
     try {
-      const { call, rangeVersion: epochVersion } = read.request;
+      const { call, rangeVersion: epochVersion, trace } = read.request;
       // The range may have changed while the read waited.
       checkEpoch(this.#host.region, epochVersion);
       const result = this.#read(call, read.firstMs);
       this.#host.db.diskReads.gate.endAttempt();
+      if (trace !== undefined) traceNextWait(trace, result);
       if (result === TIME_UNKNOWN) {
         this.#mustReachTimeSoon(call);
         // The read is repeated after an entry has replicated the leader's time.
@@ -470,6 +490,7 @@ export class ReadQueue {
       read.resolve(refusedFor(keyLocked(lock, host.clock.nowMs())));
       return;
     }
+    read.request.trace?.enter('queue');
     const at = { version, timeMs: wallMsOf(version), regionId: 0 };
     const call = { ...(read.request.call as ScanCall), at };
     host.retry({ ...read, request: { ...read.request, call } });

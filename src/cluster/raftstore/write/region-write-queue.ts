@@ -47,6 +47,7 @@ import type { Call } from '../../rpc/messages/calls.js';
 import { isBulkCall } from '../../rpc/messages/ingest.js';
 import { STILL_WAITING } from '../../rpc/messages/txn.js';
 import { isKeepAlive } from '../../rpc/request-cost.js';
+import { RequestTrace } from '../../rpc/slow/request-trace.js';
 import { holderOfIngest, Reservations } from '../execute/reservations.js';
 import type { Proposal, Waiter } from '../mvcc/proposals.js';
 import { EntryDraft } from '../mvcc/write-evaluator.js';
@@ -58,7 +59,7 @@ import { EXPIRED, NOT_LEADER, OVERLOADED, refused, refusedFor, type Reply, writt
 import { leaderTimestamps } from '../time/leader-timestamps.js';
 import type { NodeClocks } from '../time/node-clocks.js';
 import type { StoreTimestamps } from '../time/store-timestamps.js';
-import { type EvaluatorHost, RequestEvaluator } from './request-evaluator.js';
+import { type Evaluation, type EvaluatorHost, RequestEvaluator } from './request-evaluator.js';
 import {
   checkCommand,
   type PendingRequest,
@@ -178,6 +179,7 @@ export class RegionWriteQueue implements AdminProposer {
   expireReservations(nowMs: number): void {
     if (!this.hasReservations) return;
     if (checksInvariants(this.#host)) this.#reservations.checkInvariants();
+    for (const [{ request }, holder] of this.#reservations.blockers()) request.trace?.sampleBlocker(holder);
     const isDue = ({ request: { call, leftMs }, untilMs }: PendingWrite): boolean =>
       call.kind === 'reserve' && nowMs >= untilMs - leftMs / 2;
     for (const { bytes, resolve } of this.#reservations.removeIf(isDue)) {
@@ -194,6 +196,7 @@ export class RegionWriteQueue implements AdminProposer {
   /** Queues writes that have waited for a reservation. They go first, and need a new timestamp. */
   #resume(writes: readonly PendingWrite[]): void {
     if (writes.length === 0) return;
+    RequestTrace.enterAll(writes, 'queue');
     this.#waiting = [...writes, ...this.#waiting];
     this.#host.wake();
   }
@@ -357,6 +360,7 @@ export class RegionWriteQueue implements AdminProposer {
     const { timestamps, wake } = this.#host;
     batch.isAnswered = false;
     if (timestamps === undefined) return;
+    RequestTrace.enterAll(batch.writes, 'timestamp');
     const bytes = batch.writes.reduce((sum, write) => sum + write.bytes, 0);
     // Each entry needs its own timestamp, and this is an upper estimate of the number of entries.
     batch.count = 1 + 2 * Math.ceil(bytes / ENTRY_BYTES);
@@ -381,8 +385,10 @@ export class RegionWriteQueue implements AdminProposer {
     let waiters: Waiter[] = [];
     let entries = 0;
     for (const [i, write] of writes.entries()) {
-      const { call } = write.request;
+      const { call, trace } = write.request;
       if (isAbandoned(write) || evaluator.deduplicate(write) || evaluator.refuseTimestamps(write)) {
+        // Only a repeated request goes on waiting, for the entry of its first attempt.
+        trace?.enter('replication');
         this.#bytes -= write.bytes;
         continue;
       }
@@ -400,11 +406,13 @@ export class RegionWriteQueue implements AdminProposer {
         const waiter = evaluator.evaluate(write, draft);
         if (waiter === 'queued') this.#bytes += write.bytes;
         else if (waiter !== undefined) waiters.push(waiter);
+        traceEvaluation(trace, waiter, draft);
       } catch (error) {
         // The draft may hold a part of the write, so it must not be proposed.
         if (error instanceof AssertionError) throw error;
         const waiter = evaluator.refuse(write, draft, error);
         if (waiter !== undefined) waiters.push(waiter);
+        traceEvaluation(trace, waiter, draft);
       }
     }
     if (waiters.length > 0) this.#proposeEntry(draft, waiters);
@@ -472,7 +480,7 @@ export class RegionWriteQueue implements AdminProposer {
     const { proposals, order, region } = this.#host;
     // An entry after a range change has no effect, and a prepared merge source takes only the entries of its merge.
     if (this.isChangingRange || (region.dependsOn !== undefined && more.merge === undefined)) return;
-    const { version, timeMs, commands, operations, changes, names, ingest } = draft;
+    const { version, timeMs, commands, operations, changes, names, ingest, progress } = draft;
     const { from, to } = order.refused;
     const isNew = from !== region.refused.from || to !== region.refused.to;
     const entry: RegionEntry = {
@@ -501,7 +509,7 @@ export class RegionWriteQueue implements AdminProposer {
       return;
     }
     assert(version > order.lastVersion(region), 'write-queue: assigned timestamps only grow');
-    const proposal = { data, entry, waiters, changes, names, index: 0, term: this.#host.term };
+    const proposal = { data, entry, waiters, changes, names, progress, index: 0, term: this.#host.term };
     proposals.add(proposal);
     this.#host.traffic.addWrites(operations.length, draft.bytes);
     if (more.split !== undefined || more.merge !== undefined) this.#rangeChange = proposal;
@@ -579,6 +587,13 @@ export class RegionWriteQueue implements AdminProposer {
  */
 function entriesMaxOf({ timestamp, count }: TimestampBatch, highest: number): number {
   return timestamp === 0 ? Infinity : Math.max(1, timestamp + count - highest);
+}
+
+/** A request without a waiter has been answered, or waits for the entries that are already in flight. */
+function traceEvaluation(trace: RequestTrace | undefined, evaluation: Evaluation, draft: EntryDraft): void {
+  if (trace === undefined) return;
+  if (typeof evaluation === 'object') draft.progress = trace.enterEntry(draft.progress);
+  else trace.enter(evaluation === 'queued' ? 'lock' : 'replication');
 }
 
 /** Answers a write whose caller has stopped waiting, so that the server releases it. Returns true if it did. */

@@ -9,6 +9,7 @@
  */
 
 import type { Details, NokvErrorCode } from '../../../base/errors.js';
+import type { RequestTrace } from '../slow/request-trace.js';
 import type { AdminCall, AdminResult } from './admin.js';
 import type { BackupCall, BackupResult } from './backup.js';
 import type { ChangesCall, ChangesResult } from './changes.js';
@@ -92,6 +93,8 @@ export interface Request {
   readonly restoreRun?: number | undefined;
   /** The server sets this on a read that it has received. It is not part of the message. */
   room?: ResponseRoom;
+  /** The server sets this on every request that it has received. It is not part of the message either. */
+  trace?: RequestTrace | undefined;
 }
 
 /** The memory that the responses to one caller may take until the caller reads them. */

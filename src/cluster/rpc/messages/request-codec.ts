@@ -124,7 +124,8 @@ export function readRequest(reader: FieldReader): Request {
   }
   const restoreRun = tag === CALL_OF_RESTORE ? reader.read() : undefined;
   const call = withTrailer(readCall(reader, restoreRun === undefined ? tag : reader.u8()), reader);
-  return { leftMs, regionId, rangeVersion, term, requestId, call, restoreRun };
+  // The server fills in the trace. Adding the field only then would allocate.
+  return { leftMs, regionId, rangeVersion, term, requestId, call, restoreRun, trace: undefined };
 }
 
 function withTrailer(call: Call, reader: FieldReader): Call {

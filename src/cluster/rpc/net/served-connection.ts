@@ -11,6 +11,7 @@ import type { Connection, Env, SharedSecret } from '../../../base/env.js';
 import { NokvError } from '../../../base/errors.js';
 import { VERSIONS } from '../../../base/features.js';
 import { MIB } from '../../../base/limits.js';
+import type { SlowCaller } from '../../../base/slow/slow-record.js';
 import type { ThrottledLog } from '../../../base/throttled-log.js';
 import { TransientMap } from '../../../base/transient-map.js';
 import {
@@ -35,6 +36,7 @@ import { readRequest } from '../messages/request-codec.js';
 import { writeResponse } from '../messages/response-codec.js';
 import { BUSY, RESPONSES_UNREAD } from '../request-cost.js';
 import type { AccessControl, StoreService } from '../services.js';
+import type { SlowRequests } from '../slow/slow-requests.js';
 import type { Admission, Permit } from './admission.js';
 import { Channel, type ChannelHost } from './channel.js';
 import type { FrameWriter } from './frame-writer.js';
@@ -58,6 +60,7 @@ export interface ServerState {
   readonly responses: ResponseBudget;
   readonly outbox: TurnOutbox;
   readonly times: RequestTimes;
+  readonly slow: SlowRequests;
   clients: number;
   stores: number;
   /** The memory that the incomplete frames of all clients take. */
@@ -83,6 +86,8 @@ class Served {
   /** Set while the request is admitted. */
   permit: Permit | undefined = undefined;
   kind: Call['kind'] = 'status';
+  decoded: Request | undefined = undefined;
+  wireBytes = 0;
   /** True once the caller has cancelled the request or disconnected. A cancelled request still gets a response. */
   isGone = false;
   answer: RpcResponse | undefined = undefined;
@@ -103,6 +108,8 @@ export class ServedConnection implements ChannelHost {
   #login: ServedLogin | undefined = undefined;
   /** The caller's identity. Undefined on a server without a secret, where every caller may do everything. */
   #session: Session | undefined = undefined;
+  /** The caller, as the records of slow requests name it. */
+  #name: SlowCaller = {};
   /** The cluster record that the welcome carried. */
   #welcomed: ClusterRecord | undefined = undefined;
   /** Set together with `#caller`. */
@@ -277,6 +284,7 @@ export class ServedConnection implements ChannelHost {
   #enter(hello: Hello): void {
     this.#login = undefined;
     this.#caller = hello;
+    this.#name = { user: this.#session?.user, client: this.channel.connection.remoteAddress };
     if (hello.storeId === 0) this.#state.clients++;
     else this.#state.stores++;
     this.channel.allow(FRAME_BYTES_MAX_CALL);
@@ -317,6 +325,9 @@ export class ServedConnection implements ChannelHost {
       return;
     }
     fields.finish();
+    request.decoded = decoded;
+    request.wireBytes = wireBytes;
+    state.slow.begin(decoded, this.#name, request.beganMs);
     const limited = withinLimits(decoded, this.#unsent);
     if (limited.room?.isFull === true) {
       this.#respond(request, this.#failed('none', RESPONSES_UNREAD));
@@ -352,9 +363,11 @@ export class ServedConnection implements ChannelHost {
   }
 
   #respond(request: Served, response: RpcResponse): void {
-    const { env, times } = this.#state;
+    const { env, times, slow } = this.#state;
     this.#release(request);
-    times.record(request.kind, env.clock.monotonicMs() - request.beganMs, response);
+    const ms = env.clock.monotonicMs() - request.beganMs;
+    times.record(request.kind, ms, response);
+    if (request.decoded !== undefined) slow.end(request.decoded, this.#name, request.wireBytes, ms, response);
     if (this.channel.isClosed || this.#closeIfRevoked()) return;
     request.answer = response;
     this.#answered.push(request);

@@ -21,6 +21,7 @@ import { NokvError } from '../../../base/errors.js';
 import { HeldConnection } from '../../../base/held-connection.js';
 import { ThrottledLog } from '../../../base/throttled-log.js';
 import type { AccessControl, StoreService } from '../services.js';
+import { SlowRequests } from '../slow/slow-requests.js';
 import { Admission, type AdmissionOptions } from './admission.js';
 import { refusalFrame } from './handshake.js';
 import { RequestTimes } from './request-times.js';
@@ -45,6 +46,8 @@ export interface RpcServerOptions extends AdmissionOptions {
   readonly connectionsMax?: number;
   /** Lowers that limit to the number of clients for which the process has file descriptors. */
   readonly clientsRoom?: number | undefined;
+  /** Receives the slow requests. Default: a recorder that only logs them. */
+  readonly slow?: SlowRequests | undefined;
 }
 
 export interface RpcServer {
@@ -139,6 +142,7 @@ class Server implements RpcServer {
       responses: { bytesMax: admission.responseBytesMax, bytes: 0 },
       outbox: new TurnOutbox(env.clock),
       times: new RequestTimes(),
+      slow: options.slow ?? new SlowRequests(env),
       clients: 0,
       stores: 0,
       inputBytes: 0,

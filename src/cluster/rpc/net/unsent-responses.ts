@@ -7,6 +7,7 @@
 import type { Connection } from '../../../base/env.js';
 import { KIB, MIB } from '../../../base/limits.js';
 import type { ResponseRoom, Result } from '../messages/calls.js';
+import { sizeOfResult } from '../request-cost.js';
 
 const CONNECTION_BYTES_MAX = 64 * MIB;
 /**
@@ -44,7 +45,7 @@ export class UnsentResponses implements ResponseRoom {
   }
 
   add(result: Result): void {
-    this.#resultBytes += sizeOf(result);
+    this.#resultBytes += sizeOfResult(result, ROW_BYTES);
     this.recount();
   }
 
@@ -65,16 +66,4 @@ export class UnsentResponses implements ResponseRoom {
     this.#isClosed = true;
     this.recount();
   }
-}
-
-function sizeOf(result: Result): number {
-  if (result.kind === 'backup') return result.table?.content.length ?? 0;
-  if (result.kind === 'execute') return result.output?.length ?? 0;
-  let bytes = 0;
-  if (result.kind === 'get') {
-    for (const found of result.values) if (found !== undefined) bytes += ROW_BYTES + found.value.length;
-  } else if (result.kind === 'scan' || result.kind === 'changes') {
-    for (const { key, value } of result.rows) bytes += ROW_BYTES + key.length + (value?.length ?? 0);
-  }
-  return bytes;
 }

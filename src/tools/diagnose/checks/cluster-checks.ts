@@ -14,6 +14,7 @@ import { checkDisk } from './disk-check.js';
 import { checkEncryption } from './encryption-checks.js';
 import { checkExposure } from './exposure-check.js';
 import { checkIndexes } from './index-checks.js';
+import { checkSlowRequests } from './slow-check.js';
 
 type ClusterFlags = AccessFlags & { readonly cluster?: string | undefined };
 
@@ -111,6 +112,7 @@ export function diagnoseCluster(survey: ClusterSurvey, flags: ClusterFlags): Dia
       .map((store) => checkDisk(store, `The disk of store ${store.id}`, `nokv top --cluster ${cluster}`)),
     ...REGION_RULES.map((rule) => checkRegions(rule, survey, cluster)),
     checkExposure(survey.exposedFiles),
+    checkSlowRequests(survey.slowSeconds, cluster),
     ...checkEncryption(survey),
     ...(survey.indexes ? checkIndexes(survey.indexes, `--cluster ${cluster}`, true) : []),
   ]);
