@@ -22,7 +22,7 @@ import { orUsage } from '../lib/usage.mjs';
 
 const CALLERS = 64;
 const SLICE_MS = 200;
-const WARM_UP_MS = 5_000;
+const WARM_UP_MS = 10_000;
 const VALUE = new Uint8Array(100);
 const OPERATIONS = {
   put: (db, key) => db.put(`a${key}`, VALUE),
@@ -91,8 +91,9 @@ try {
     const pairs = [];
     for (let i = 0; i < Number(flags.pairs); i++) {
       const pair = [];
-      for (const side of i % 2 === 0 ? [0, 1] : [1, 0])
+      for (const side of i % 2 === 0 ? [0, 1] : [1, 0]) {
         pair[side] = await load(sides[side], OPERATIONS[name], SLICE_MS);
+      }
       pairs.push(pair);
     }
     const [before, after] = [0, 1].map((side) => median(pairs.map((pair) => pair[side])).toFixed(2));

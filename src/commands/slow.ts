@@ -100,7 +100,8 @@ export default class Slow extends InspectingCommand<typeof Slow> {
       ms !== null && ms < Math.min(since, KEPT_MS) ? [`${node} ${formatDuration(ms)} ago`] : [],
     );
     if (young.length > 0) this.note(`Records begin with the last start: ${young.join(', ')}.`);
-    for (const { node, problem } of nodes)
+    for (const { node, problem } of nodes) {
       if (problem !== null) this.caution(`${node} has no records here: ${problem}`);
+    }
   }
 }

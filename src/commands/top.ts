@@ -77,9 +77,8 @@ export default class Top extends BaseCommand<typeof Top> {
     }
     const { ClusterSurveyor } = await import('../tools/diagnose/cluster-surveyor.js');
     const surveyor = new ClusterSurveyor(this.flags);
-    const { fetchSummary } = await import('../tools/diagnose/node-summaries.js');
-    const summaryOf = async (address: string) => (await fetchSummary(surveyor.admin, address)).view;
-    return this.#watch(clusterView(() => surveyor.survey(), summaryOf));
+    const { latencySampler } = await import('../tools/diagnose/store-latency.js');
+    return this.#watch(clusterView(() => surveyor.survey(), latencySampler(surveyor)));
   }
 
   #watch<S extends Sample>(view: View<S>): Promise<void> {

@@ -18,6 +18,12 @@ export const RECORDS_MAX = 4096;
 const PERIOD_MS = 600_000;
 const BUCKET_RECORDS_MAX = 32;
 const OTHER = '(other)';
+/** Removes from a record what does not hold for all requests of `(other)`. */
+const ANONYMOUS = {
+  call: OTHER,
+  ...{ user: undefined, client: undefined, holder: undefined, error: undefined },
+  ...{ region: undefined, key: undefined, family: undefined },
+};
 
 interface Bucket {
   /** Periods count monotonic time, so that a step of the wall clock expires no record. */
@@ -96,8 +102,7 @@ export class SlowLog {
     for (const [one, record] of records) {
       if (one !== OTHER && (mildest === undefined || isWorse(mildest, record))) [name, mildest] = [one, record];
     }
-    const { user: _, client, region, key, family, holder, error, ...totals } = mildest as SlowRecord;
-    const [known, other] = [records.get(OTHER), { ...totals, call: OTHER }];
+    const [known, other] = [records.get(OTHER), { ...(mildest as SlowRecord), ...ANONYMOUS }];
     records.delete(name);
     records.set(OTHER, known === undefined ? other : merged(known, other));
     if (known !== undefined) this.#size--;

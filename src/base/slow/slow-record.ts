@@ -48,3 +48,9 @@ export interface SlowRecord extends SlowEvent {
   readonly first_ms: number;
   readonly last_ms: number;
 }
+
+export const callerText = ({ user, client }: SlowCaller): string | undefined =>
+  user === undefined ? client : `${client} (${user})`;
+
+/** Stands for a key that the user may not read. */
+export const HIDDEN_KEY = '(hidden)';

@@ -1,14 +1,9 @@
 /** The tables of `nokv slow`. */
 
+import { callerText, HIDDEN_KEY } from '../../base/slow/slow-record.js';
 import { formatTime } from '../../base/text/time-text.js';
 import { formatBytes, formatCount, formatDuration } from '../../base/text/units.js';
-import {
-  callerText,
-  type Grouping,
-  HIDDEN_KEY,
-  type ShownRecord,
-  type SlowGroup,
-} from '../../tools/diagnose/slow-report.js';
+import type { Grouping, ShownRecord, SlowGroup } from '../../tools/diagnose/slow-report.js';
 import { right, shortened, type Table } from '../format/table.js';
 
 const KEY_WIDTH = 32;

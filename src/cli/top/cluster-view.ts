@@ -1,9 +1,7 @@
 /** The `nokv top` view of a cluster: its stores, and the unhealthy or busiest regions. */
 
 import { formatBytes, formatDuration } from '../../base/text/units.js';
-import { type Call, labelOf, READ_CALLS, WRITE_CALLS } from '../../cluster/rpc/messages/calls.js';
-import type { NodeSummary } from '../../cluster/rpc/node-views.js';
-import { p99Ms } from '../../env/metrics/stats-fields.js';
+import type { LatencySampler, StoreLatency } from '../../tools/diagnose/store-latency.js';
 import type { ClusterSurvey, RegionSurvey, StoreSurvey } from '../../tools/diagnose/survey.js';
 import { right, shortened, type Table } from '../format/table.js';
 import { bytes } from '../reports/stats-text.js';
@@ -14,12 +12,6 @@ const REGIONS_SHOWN = 20;
 const KEY_WIDTH = 20;
 
 export type ClusterSample = ReturnType<typeof clusterSample>;
-
-/** The percentiles of the requests since the previous sample. They are null without requests, or without an answer. */
-interface StoreLatency {
-  readonly read_p99_ms: number | null;
-  readonly write_p99_ms: number | null;
-}
 
 type TopSample = Omit<ClusterSample, 'stores'> & { stores: (ClusterSample['stores'][number] & StoreLatency)[] };
 
@@ -38,31 +30,14 @@ function highest({ stores }: TopSample, name: keyof StoreLatency): number | null
   return known.length === 0 ? null : Math.max(...known);
 }
 
-/** `survey` queries the cluster once. `summaryOf` queries one store, and resolves to undefined without an answer. */
-export function clusterView(
-  survey: () => Promise<ClusterSurvey>,
-  summaryOf: (address: string) => Promise<NodeSummary | undefined>,
-): View<TopSample> {
-  const previous = new Map<number, NodeSummary | undefined>();
-  const withLatency = async (store: ClusterSample['stores'][number]): Promise<TopSample['stores'][number]> => {
-    const before = previous.get(store.id);
-    const now = store.state === 'down' ? undefined : await summaryOf(store.address);
-    previous.set(store.id, now);
-    const [reads, writes] = [p99Between(READ_CALLS, before, now), p99Between(WRITE_CALLS, before, now)];
-    return { ...store, read_p99_ms: reads, write_p99_ms: writes };
-  };
+/** `survey` queries the cluster once, and `latencyOf` one of its stores. */
+export function clusterView(survey: () => Promise<ClusterSurvey>, latencyOf: LatencySampler): View<TopSample> {
+  const withLatency = async (store: ClusterSample['stores'][number]) => ({ ...store, ...(await latencyOf(store)) });
   const sample = async (): Promise<TopSample> => {
     const totals = clusterSample(await survey());
     return { ...totals, stores: await Promise.all(totals.stores.map(withLatency)) };
   };
   return { metrics: METRICS, sample, details };
-}
-
-function p99Between(kinds: readonly Call['kind'][], before?: NodeSummary, now?: NodeSummary): number | null {
-  if (before === undefined || now === undefined) return null;
-  const histograms = ({ latency }: NodeSummary): unknown[] => kinds.map((kind) => latency[labelOf(kind)]);
-  // The counters of a store that has restarted begin at 0 again.
-  return p99Ms(histograms(now), before.startedMs === now.startedMs ? histograms(before) : []);
 }
 
 /** Returns the totals of a survey, and the figures of its stores and busiest regions. */

@@ -2,7 +2,7 @@
 
 import { NokvError } from '../../base/errors.js';
 import { isInternalName, splitCollectionKey } from '../../base/rows/collection-key.js';
-import type { SlowCaller, SlowRecord } from '../../base/slow/slow-record.js';
+import { callerText, HIDDEN_KEY, type SlowRecord } from '../../base/slow/slow-record.js';
 import { readableKey } from '../../base/text/escaped-text.js';
 import { nodeNameOf } from '../../cluster/rpc/messages/alarm-text.js';
 import { prefixOf, SLOW_VIEW, type SlowView } from '../../cluster/rpc/slow/slow-view.js';
@@ -88,11 +88,6 @@ function keyText(stored: Uint8Array): string {
   const names = split.names.filter((name) => !isInternalName(name)).map((name) => readableKey(Buffer.from(name)));
   return `[${names.join('/')}]${readableKey(split.key)}`;
 }
-
-export const callerText = ({ user, client }: SlowCaller): string | undefined =>
-  user === undefined ? client : `${client} (${user})`;
-
-export const HIDDEN_KEY = '(hidden)';
 
 const GROUP_NAMES = {
   client: callerText,

@@ -54,7 +54,7 @@ describe('the views of nokv top', () => {
     );
     const view = clusterView(
       () => Promise.resolve(clusterSurvey(statuses, undefined, 0)),
-      () => Promise.resolve(undefined),
+      () => Promise.resolve({ read_p99_ms: null, write_p99_ms: null }),
     );
     const sample = await view.sample();
     expect(sample).toMatchObject({

@@ -7,7 +7,7 @@ it('records the slow syncs of an embedded database for nokv slow', async () => {
   const world = new SimulatedWorld(1);
   const machine = world.machineAt('10.0.0.1');
   const { env } = machine.start();
-  const db = await world.settled(openDb(env, '/db', { sync: true }));
+  const db = await world.settled(openDb(env, '/db', { durability: 'disk' }));
   const report = (sinceMs: number) => slowRequestsIn({ ...db.stats() }, sinceMs, env.clock.nowMs());
   machine.delaySyncs(2000);
   for (let i = 0; i < 5; i++) await world.settled(db.put('secret', 'v'));

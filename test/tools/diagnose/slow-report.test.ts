@@ -13,8 +13,8 @@ import { NodeMonitor } from '../../../src/server/store/node-monitor.js';
 import type { NodeOptions } from '../../../src/server/store/node.js';
 import { diagnoseCluster } from '../../../src/tools/diagnose/checks/cluster-checks.js';
 import { ClusterSurveyor } from '../../../src/tools/diagnose/cluster-surveyor.js';
-import { fetchSummary } from '../../../src/tools/diagnose/node-summaries.js';
 import { collectSlowRequests, groupRecords, heaviestOfEachCause } from '../../../src/tools/diagnose/slow-report.js';
+import { latencySampler } from '../../../src/tools/diagnose/store-latency.js';
 import type { SimProcess } from '../../../src/tools/sim/world/process.js';
 import { KeptLog } from '../../base/auth/catalogs.js';
 import { credentialsOf, SECRET, SecuredWorld } from '../../server/access/secured-world.js';
@@ -122,7 +122,7 @@ describe('nokv slow', () => {
         groupTable(groupRecords(report.records, by), by),
       );
       for (const { columns, rows } of [recordTable(report.records), ...tables]) {
-        lines.push(...(await Array.fromAsync(tableLines(columns, rows))));
+        for await (const line of tableLines(columns, rows)) lines.push(line);
       }
       return lines.join('\n');
     };
@@ -143,10 +143,7 @@ describe('nokv slow', () => {
     const world = await start({ stores: [1] });
     const { db } = await world.client('app');
     const surveyor = world.surveyor();
-    const top = clusterView(
-      () => surveyor.survey(),
-      async (address) => (await fetchSummary(surveyor.admin, address)).view,
-    );
+    const top = clusterView(() => surveyor.survey(), latencySampler(surveyor));
     const findings = async () =>
       diagnoseCluster(await world.settled(surveyor.examineFully()), { cluster: 'c' }).findings;
     expect((await findings()).map(({ id }) => id)).not.toContain('slow-requests');

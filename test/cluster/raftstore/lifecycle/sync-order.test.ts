@@ -9,6 +9,7 @@ import { Destroyer, type DestroyerHost } from '../../../../src/cluster/raftstore
 import { LogSyncer } from '../../../../src/cluster/raftstore/lifecycle/log-syncer.js';
 import { LogTruncator } from '../../../../src/cluster/raftstore/lifecycle/log-truncation.js';
 import type { Peer } from '../../../../src/cluster/raftstore/peer.js';
+import { SlowRequests } from '../../../../src/cluster/rpc/slow/slow-requests.js';
 import type { ClusterDb } from '../../../../src/engine/region/cluster-db.js';
 import { Entry, ENTRY_NORMAL, type Message } from '../../../../src/raft/core/index.js';
 import { RaftLogStore } from '../../../../src/raft/log/raft-log-store.js';
@@ -83,6 +84,7 @@ describe('a response of a peer', () => {
     const syncer = new LogSyncer({
       clock: env.clock,
       awakeClock: env.clock,
+      slow: new SlowRequests(env),
       log,
       respond,
       onFailure,
