@@ -1,6 +1,7 @@
 /** The `nokv top` view of a cluster: its stores, and the unhealthy or busiest regions. */
 
-import { formatBytes } from '../../base/text/units.js';
+import { formatBytes, formatDuration } from '../../base/text/units.js';
+import type { LatencySampler, StoreLatency } from '../../tools/diagnose/store-latency.js';
 import type { ClusterSurvey, RegionSurvey, StoreSurvey } from '../../tools/diagnose/survey.js';
 import { right, shortened, type Table } from '../format/table.js';
 import { bytes } from '../reports/stats-text.js';
@@ -12,17 +13,31 @@ const KEY_WIDTH = 20;
 
 export type ClusterSample = ReturnType<typeof clusterSample>;
 
-const METRICS: readonly Metric<ClusterSample>[] = [
+type TopSample = Omit<ClusterSample, 'stores'> & { stores: (ClusterSample['stores'][number] & StoreLatency)[] };
+
+const METRICS: readonly Metric<TopSample>[] = [
   { name: 'READS/s', value: (sample) => sample.reads_per_second, format: String },
   { name: 'WRITES/s', value: (sample) => sample.writes_per_second, format: String },
   { name: 'STORES-UP', value: (sample) => sample.stores_up, format: String },
   { name: 'REGIONS', value: (sample) => sample.regions, format: String },
   { name: 'SIZE', value: (sample) => sample.bytes, format: formatBytes },
+  { name: 'READ-P99', value: (sample) => highest(sample, 'read_p99_ms'), format: formatDuration },
+  { name: 'WRITE-P99', value: (sample) => highest(sample, 'write_p99_ms'), format: formatDuration },
 ];
 
-/** `survey` queries the cluster once. */
-export function clusterView(survey: () => Promise<ClusterSurvey>): View<ClusterSample> {
-  return { metrics: METRICS, sample: async () => clusterSample(await survey()), details };
+function highest({ stores }: TopSample, name: keyof StoreLatency): number | null {
+  const known = stores.flatMap((store) => store[name] ?? []);
+  return known.length === 0 ? null : Math.max(...known);
+}
+
+/** `survey` queries the cluster once, and `latencyOf` one of its stores. */
+export function clusterView(survey: () => Promise<ClusterSurvey>, latencyOf: LatencySampler): View<TopSample> {
+  const withLatency = async (store: ClusterSample['stores'][number]) => ({ ...store, ...(await latencyOf(store)) });
+  const sample = async (): Promise<TopSample> => {
+    const totals = clusterSample(await survey());
+    return { ...totals, stores: await Promise.all(totals.stores.map(withLatency)) };
+  };
+  return { metrics: METRICS, sample, details };
 }
 
 /** Returns the totals of a survey, and the figures of its stores and busiest regions. */
@@ -90,10 +105,15 @@ export function storeTable(stores: readonly ClusterSample['stores'][number][]): 
   };
 }
 
-async function details({ stores, top_regions: regions }: ClusterSample): Promise<string[]> {
+async function details({ stores, top_regions: regions }: TopSample): Promise<string[]> {
   const { columns, rows } = storeTable(stores);
+  const p99 = (ms: number | null): string => (ms === null ? '-' : formatDuration(ms));
+  const latencies = stores.map((store) => [p99(store.read_p99_ms), p99(store.write_p99_ms)]);
   return [
-    ...(await section(columns, rows)),
+    ...(await section(
+      [...columns, right('R-P99'), right('W-P99')],
+      rows.map((row, i) => [...row, ...(latencies[i] ?? [])]),
+    )),
     ...(await section(
       ['REGION', 'FROM', ...['LEADER', 'READS/s', 'WRITES/s', 'SIZE'].map(right), 'STATE'],
       regions.map((region) => [

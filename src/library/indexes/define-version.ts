@@ -2,6 +2,7 @@
 
 import { NokvError, rangeError, typeError } from '../../base/errors.js';
 import type { CollectionLayout } from './collection-keys.js';
+import { olderReleaseOf } from './define-key.js';
 import type { Definition, RowForm } from './format/definition.js';
 import { otherVersion, versionOf } from './format/row-version.js';
 import type { IndexHost } from './host.js';
@@ -35,12 +36,10 @@ export function checkedVersion({ version = 1, upgrade: functions = {} }: AnyDefi
  */
 export async function mustAllowVersion(host: IndexHost, collection: string, version = 1): Promise<void> {
   if (version === 1 || (await host.allowsObjectRows())) return;
-  const [reason, hint] = host.isEmbedded
-    ? ['another process of the database may run release 0.10.0', 'Upgrade or stop the processes of that release']
-    : ['the cluster version is too low', 'Stop the programs of release 0.10.0, and run `nokv cluster upgrade`'];
+  const [reason, step] = olderReleaseOf(host);
   throw new NokvError('NOKV_FORMAT', `Cannot define collection "${collection}" with version ${version}: ${reason}`, {
     details: { collection },
-    hint,
+    hint: `${step}. Stop the programs of release 0.10.0 first, because they would read the new rows`,
   });
 }
 

@@ -14,6 +14,7 @@ import { checkDisk, STORE_ADVICE } from './disk-check.js';
 import { checkEncryption } from './encryption-checks.js';
 import { checkExposure } from './exposure-check.js';
 import { checkIndexes } from './index-checks.js';
+import { checkSlowRequests } from './slow-check.js';
 import { steeringFindings } from './steering-checks.js';
 
 type ClusterFlags = AccessFlags & { readonly cluster?: string | undefined };
@@ -118,6 +119,7 @@ export function diagnoseCluster(survey: ClusterSurvey, flags: ClusterFlags): Dia
     ...REGION_RULES.map((rule) => checkRegions(rule, survey, cluster)),
     ...steeringFindings(survey, cluster),
     checkExposure(survey.exposedFiles),
+    checkSlowRequests(survey.slowSeconds, cluster),
     ...checkEncryption(survey),
     ...(survey.indexes ? checkIndexes(survey.indexes, `--cluster ${cluster}`, true) : []),
   ]);
