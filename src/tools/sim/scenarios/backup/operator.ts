@@ -30,10 +30,21 @@ const WORK_SHARE = 1 / 8;
 const TRANSFERS_MIN = 3;
 /** A cluster whose nodes have disks of different times runs for this long. */
 const MIXED_MS = 4000;
+/** The longest wait for transfers, or for the log, in such a cluster. */
+const MIXED_WAIT_MS_MAX = 20_000;
 /** What the nodes cannot promise while their disks are of different times. */
 const VOID_WHEN_MIXED: readonly Guarantee[] = ['one-leader', 'removed-for-good', 'store-runs'];
 
 type Disks = readonly MemFs[];
+
+/** The nodes that go back, and the copy from which they get their disks. */
+interface PartialRollback {
+  readonly copy: Disks;
+  readonly nodes: readonly Store[];
+}
+
+/** The first store begins with the region of the marker. */
+const storesWithoutMarker = ({ stores }: Cluster): Store[] => stores.slice(1);
 
 export class Operator {
   readonly #run: SimRun;
@@ -80,7 +91,7 @@ export class Operator {
    * Runs the bank, splits and merges, sometimes under faults. Then it stops their clients, which must not outlive a
    * rollback.
    */
-  async #work(): Promise<void> {
+  async #work({ reshapes = true } = {}): Promise<void> {
     const run = this.#run;
     const { world, cluster, plan, counts } = run;
     cluster.startAll();
@@ -88,7 +99,7 @@ export class Operator {
     const isOver = (): boolean => world.nowUs >= endUs;
     const transfers = counts.transfers + TRANSFERS_MIN;
     this.#startTellers();
-    startReshaping(run, isOver, this.#nameOf(''));
+    if (reshapes) startReshaping(run, isOver, this.#nameOf(''));
     const storm = this.#random.chance(1, 2) ? new Storm(run) : undefined;
     await run.pass(STEP_MS_MAX, isOver);
     storm?.end();
@@ -147,29 +158,21 @@ export class Operator {
    * Stores with disks of different times may serve a torn state, with which no receipts agree. One teller therefore
    * records each state that they serve, and a restore may also equal one of those. If a node fails before the teller
    * has read anything, the full backups of that time are the only record.
-   *
-   * The copy is one that the log has passed. Writes that are lost before the log has read them leave no evidence
-   * (docs/internals/backups.md).
    */
   async #rollBackSome(): Promise<void> {
     const [run, host, random] = [this.#run, this.#host, this.#random];
     const { cluster } = run;
-    const draw = (nodes: readonly Store[]): Store[] => nodes.filter(() => random.chance(1, 2));
-    // The first store begins with the region of the marker.
-    const most = cluster.stores.slice(1);
-    const stores = pick(random, draw(cluster.stores), draw(cluster.stores), most, most);
-    const passed = this.#copies.filter((copy) => host.hasPassed(this.#copiedMs.get(copy) ?? 0));
-    const copy = passed.length > 0 ? pick(random, ...passed) : (this.#copies[0] as Disks);
-    if (passed.length === 0) await host.pass(this.#copiedMs.get(copy) ?? 0);
+    const isAimed = run.plan.isUnreplicated === true && random.chance(3, 4);
+    const { copy, nodes } = await (isAimed ? this.#prepareLoggedLoss() : this.#drawRollback());
     this.#copy(cluster);
-    cluster.rollBack(copy, [...stores, ...draw(cluster.pdMembers)]);
+    cluster.rollBack(copy, nodes);
     cluster.startAll();
     host.start();
     const mixedMs = this.#receipts.nowMs;
     const teller = this.#newMachine('teller');
     run.start(teller, (env) => this.#receipts.work(env, run.world.random(teller.name), true));
     try {
-      await run.pass(MIXED_MS);
+      await (isAimed ? this.#passLoggedTransfers() : run.pass(MIXED_MS));
     } catch (error) {
       if (!(error instanceof Violation) || !VOID_WHEN_MIXED.includes(error.promise)) throw error;
       cluster.violation = undefined;
@@ -180,10 +183,49 @@ export class Operator {
     await this.#audit.restoreMixed(mixedMs);
   }
 
-  #copy(cluster: Cluster): void {
+  /**
+   * Draws any nodes, and a copy that the log has passed. Writes that are lost before the log has read them leave no
+   * evidence (docs/internals/backups.md).
+   */
+  async #drawRollback(): Promise<PartialRollback> {
+    const [{ cluster }, host, random] = [this.#run, this.#host, this.#random];
+    const draw = (nodes: readonly Store[]): Store[] => nodes.filter(() => random.chance(1, 2));
+    const most = storesWithoutMarker(cluster);
+    const stores = pick(random, draw(cluster.stores), draw(cluster.stores), most, most);
+    const passed = this.#copies.filter((copy) => host.hasPassed(this.#copiedMs.get(copy) ?? 0));
+    const copy = passed.length > 0 ? pick(random, ...passed) : (this.#copies[0] as Disks);
+    if (passed.length === 0) await host.pass(this.#copiedMs.get(copy) ?? 0);
+    return { copy, nodes: [...stores, ...draw(cluster.pdMembers)] };
+  }
+
+  /**
+   * Prepares a loss of logged transfers that only the marks of the stores reveal. The marker's store and PD keep their
+   * disks, and the log has caught up, so no earlier rollback is left to end the chain. No region is split or merged
+   * after the copy, so the routes of PD stay valid and the bank can go on.
+   */
+  async #prepareLoggedLoss(): Promise<PartialRollback> {
+    const { cluster } = this.#run;
+    this.#host.start();
+    const copy = this.#copy(cluster);
+    await this.#work({ reshapes: false });
+    await this.#host.catchUp();
+    return { copy, nodes: storesWithoutMarker(cluster) };
+  }
+
+  /** Runs until the log has a few more transfers. Mixed disks promise no progress, so each wait may give up. */
+  async #passLoggedTransfers(): Promise<void> {
+    const run = this.#run;
+    const transfers = run.counts.transfers + TRANSFERS_MIN;
+    await run.pass(MIXED_WAIT_MS_MAX, () => run.counts.transfers >= transfers);
+    const { nowMs } = this.#receipts;
+    await run.pass(MIXED_WAIT_MS_MAX, () => this.#host.hasPassed(nowMs));
+  }
+
+  #copy(cluster: Cluster): Disks {
     const disks = cluster.copyAll();
     this.#copies.push(disks);
     this.#copiedMs.set(disks, this.#receipts.nowMs);
+    return disks;
   }
 
   async #prune(): Promise<void> {

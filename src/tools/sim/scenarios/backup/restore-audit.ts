@@ -100,20 +100,27 @@ export class RestoreAudit {
     return this.#restore({});
   }
 
-  /** Restores the end of a log whose cluster has had mixed disks since a time of the world. @throws Violation */
+  /**
+   * Restores the end of a log whose cluster has had mixed disks since a time of the world, and then the end of the log
+   * that continues the last base before that time. Only the second restore reliably shows a chain that has joined two
+   * histories: the first one may start from a later base, and is refused if an earlier rollback has left a rival.
+   * @throws Violation
+   */
   async restoreMixed(sinceMs: number): Promise<void> {
     const choice = { at: 'latest' } as const;
     this.#copyDisk();
-    if (!this.#receipts.hasRecorded) await this.#recordBackupsAfter(sinceMs);
+    const backups = readableOf(await this.#call((env) => describeWith(env, TARGET)));
+    if (!this.#receipts.hasRecorded) {
+      // The snapshots of these backups are certainly of the mixed disks.
+      for (const { id } of backups.filter(({ createdMs }) => createdMs >= sinceMs + CLOCK_SLACK_MS)) {
+        this.#receipts.record(await restoreWorkdir(this.#run, this.#machine, { id }));
+      }
+    }
     if ((await this.#baseOf(choice)) !== undefined) await this.#restore(choice);
-  }
-
-  /** Records the rows of the full backups whose snapshots are certainly later than a time of the world. */
-  async #recordBackupsAfter(timeMs: number): Promise<void> {
-    const { backups } = await this.#call((env) => describeWith(env, TARGET));
-    for (const backup of backups) {
-      if (!('createdMs' in backup) || backup.createdMs < timeMs + CLOCK_SLACK_MS) continue;
-      this.#receipts.record(await restoreWorkdir(this.#run, this.#machine, { id: backup.id }));
+    for (const { id } of backups.filter(({ createdMs }) => createdMs < sinceMs).reverse()) {
+      if ((await this.#baseOf({ ...choice, id })) === undefined) continue;
+      await this.#restore({ ...choice, id });
+      return;
     }
   }
 
@@ -153,11 +160,14 @@ export class RestoreAudit {
   }
 }
 
+const readableOf = ({ backups }: TargetDescription): { readonly id: number; readonly createdMs: number }[] =>
+  backups.flatMap((one) => ('createdMs' in one ? [one] : []));
+
 /** Returns the last covered time at which a backup is the newest one. */
-function lastTimeFrom({ backups, log }: TargetDescription, id: number): number | undefined {
-  const times = backups.flatMap((one) => ('createdMs' in one ? [one] : []));
+function lastTimeFrom(target: TargetDescription, id: number): number | undefined {
+  const times = readableOf(target);
   const createdMs = times.find((one) => one.id === id)?.createdMs ?? Infinity;
   const nextMs = Math.min(...times.map((one) => one.createdMs).filter((ms) => ms > createdMs));
-  const window = log?.windows.findLast(({ fromMs, toMs }) => fromMs < nextMs && toMs >= createdMs);
+  const window = target.log?.windows.findLast(({ fromMs, toMs }) => fromMs < nextMs && toMs >= createdMs);
   return window && Math.min(window.toMs, nextMs - 1);
 }

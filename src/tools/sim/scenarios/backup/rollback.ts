@@ -25,12 +25,14 @@ export const ROLLBACK: Scenario = {
 };
 
 /**
- * The other replicas mostly repair a store that was put back. In some seeds the regions therefore have none, and lose
- * their writes.
+ * The other replicas mostly repair a store that was put back. In every third seed the regions therefore have none, and
+ * lose their writes. The number of the seed decides this, so that every short series of seeds has such clusters.
  */
-function drawRollbackPlan(random: Prng, options: SeedOptions): Plan {
-  const plan = drawBackupPlan(random, options);
-  if (plan.cuts.length === 0 || plan.isSpread || random.chance(1, 4)) return plan;
+function drawRollbackPlan(random: Prng, options: SeedOptions, seed: number): Plan {
+  let plan = drawBackupPlan(random, options);
+  // Without the fault kind `pd`, every plan has a single region.
+  if (seed % 3 !== 0 || !options.faults.includes('pd')) return plan;
+  while (plan.cuts.length === 0 || plan.isSpread) plan = drawBackupPlan(random, options);
   const faults = { hasOperator: false, hasOldImages: false, hasCorruption: false };
   return { ...plan, ...faults, stores: 3, isUnreplicated: true };
 }
