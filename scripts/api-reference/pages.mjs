@@ -29,7 +29,7 @@ export const OPTION_ORDER = words(`
  * The types whose members have their home elsewhere: where their comments say, or in the language's strings and arrays.
  */
 export const DESCRIBED_ELSEWHERE = words(
-  'Stats Options LevelOptions ClusterLevelOptions FieldPath FieldValues TupleEnd Timed SchemaInput SchemaOutput DefinedScan IndexScan',
+  'Stats Options LevelOptions ClusterLevelOptions FieldPath FieldValues TupleEnd Timed SchemaInput SchemaOutput DefinedScan IndexScan IndexedCollection',
 );
 
 const CONDITIONS = words('ifAbsent ifValue ifVersion');

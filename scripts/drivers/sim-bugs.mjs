@@ -11,10 +11,12 @@
  * seeds, or by the seed that its entry names.
  */
 
-import { execFileSync } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
 import { build } from 'esbuild';
 import { register } from 'tsx/esm/api';
 import { NODE_TARGET } from '../lib/node-version.mjs';
@@ -50,8 +52,8 @@ orUsage(import.meta.url, () => {
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 
-/** Runs the seeds of a scenario on the source with these edits. Returns the first failure, or undefined. */
-async function firstFailure({ scenario, seed, stormMs = STORM_MS }, edits) {
+/** Runs the seeds of a scenario on the source with these edits. Returns the first failure with this message, if any. */
+async function firstFailure({ scenario, seed, stormMs = STORM_MS }, edits, message = /./) {
   const withBug = {
     name: 'with-bug',
     setup(builder) {
@@ -69,32 +71,48 @@ async function firstFailure({ scenario, seed, stormMs = STORM_MS }, edits) {
     const stdin = { contents: ENTRY, resolveDir: root };
     const format = { bundle: true, platform: 'node', format: 'esm', target: NODE_TARGET };
     await build({ stdin, outfile, ...format, plugins: [withBug], logLevel: 'error' });
-    const seeds = seed === undefined ? SEEDS : 1;
-    const settings = { scenario, seed: seed ?? Number(flags.seed), seeds, stormMs };
-    const output = execFileSync(process.execPath, [outfile, JSON.stringify(settings)]);
-    return JSON.parse(output).failure;
+    let next = seed ?? Number(flags.seed);
+    for (const end = next + (seed === undefined ? SEEDS : 1); next < end;) {
+      const settings = { scenario, seed: next, seeds: end - next, stormMs };
+      const { stdout } = await promisify(execFile)(process.execPath, [outfile, JSON.stringify(settings)]);
+      const { failure } = JSON.parse(stdout);
+      if (failure === undefined || message.test(failure.message)) return failure;
+      next = failure.seed + 1;
+    }
+    return undefined;
   } finally {
     rmSync(dir, { recursive: true, force: true });
   }
 }
 
+/** Calls `work` for each item, with one call at a time for each core. */
+async function onAllCores(items, work) {
+  const queue = items.values();
+  const worker = async () => {
+    for (const item of queue) await work(item);
+  };
+  await Promise.all(Array.from({ length: availableParallelism() }, worker));
+}
+
 const describe = ({ seed, promise, message }) => `seed ${seed} breaks "${promise}": ${message.split('\n')[0]}`;
 
 const kinds = new Map(bugs.map((bug) => [`${bug.scenario} ${bug.stormMs} ${bug.seed}`, bug]));
-for (const kind of flags['no-baseline'] ? [] : kinds.values()) {
+let isSound = true;
+await onAllCores(flags['no-baseline'] ? [] : kinds, async (kind) => {
   const baseline = await firstFailure(kind, []);
-  if (baseline === undefined) continue;
-  console.error(`Cannot look for bugs: without any, ${describe(baseline)}`);
-  process.exit(1);
-}
+  if (baseline === undefined) return;
+  console.error(`Cannot look for bugs: without any, ${kind.scenario ?? 'cluster'} ${describe(baseline)}`);
+  isSound = false;
+});
+if (!isSound) process.exit(1);
 let found = 0;
-for (const bug of bugs) {
+await onAllCores(bugs, async (bug) => {
   const { name, edits, breaks } = bug;
-  const failure = await firstFailure(bug, edits);
+  const failure = await firstFailure(bug, edits, bug.message);
   const isFound = failure !== undefined && breaks.includes(failure.promise);
   if (isFound) found++;
   const result = failure === undefined ? 'all seeds pass' : describe(failure);
   console.log(`${isFound ? 'found ' : 'MISSED'} ${name}\n       ${result}`);
-}
+});
 console.log(`${found} of ${bugs.length} bugs were found within ${SEEDS} seeds`);
 process.exitCode = found === bugs.length ? 0 : 1;

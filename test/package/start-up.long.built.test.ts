@@ -77,6 +77,7 @@ describe('the library', () => {
     expect(loadedBy(`require('./entry/index.cjs')`).sources).toEqual(
       expect.arrayContaining([
         'src/backup/create-backup.ts',
+        'src/backup/restore/restore-directory.ts',
         'src/engine/watch/watcher.ts',
         'src/library/locks/lock.ts',
       ]),

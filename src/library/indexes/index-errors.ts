@@ -3,6 +3,7 @@
 import { NokvError } from '../../base/errors.js';
 import type { CollectionLayout } from './collection-keys.js';
 import type { StoredIndex } from './format/definition.js';
+import { keyDetail } from './format/row-layout.js';
 
 const REBUILD = 'Call rebuild on the collection';
 
@@ -27,16 +28,6 @@ export function unreadableIndex(keys: CollectionLayout, { name, state }: StoredI
     retryable: true,
     hint: 'Wait for the backfill. If it has stopped, call index or rebuild, which also report any duplicate',
   });
-}
-
-/**
- * Returns the key of a row for `details`: the key itself if it is a string or a finite number, and otherwise its text
- * in messages.
- */
-export function keyDetail(keys: CollectionLayout, stored: Uint8Array): string | number {
-  const key = keys.format.nameOf(stored) === undefined ? undefined : keys.format.keyFrom(stored);
-  const isPlain = typeof key === 'string' || Number.isFinite(key);
-  return isPlain ? (key as string | number) : keys.shownKey(stored);
 }
 
 /** `stored` is the stored key of the row that the entry names. */

@@ -6,7 +6,7 @@ import { decodeObject } from '../../../src/library/encoding/object/decode.js';
 import { encodeObject } from '../../../src/library/encoding/object/encode.js';
 import { storedFieldsTest } from '../../../src/library/encoding/object/stored-fields.js';
 import { RowFormat } from '../../../src/library/encoding/row-format.js';
-import { fieldAt, isIndexable } from '../../../src/library/indexes/format/entries.js';
+import { fieldAt, isIndexable } from '../../../src/library/indexes/format/row-fields.js';
 import type { DefinedCollection } from '../../../src/library/types/database.js';
 import { repetitions, SEED } from '../../support/depth.js';
 import { pick } from '../queries/list-model.js';

@@ -25,6 +25,8 @@ export interface KnownBug {
   /** The simulator must report one of these promises as broken. */
   readonly breaks: readonly Guarantee[];
   readonly edits: readonly Edit[];
+  /** The failure must have this message, because one of the edits is a bug of its own that other seeds find. */
+  readonly message?: RegExp;
   /** The duration of the faults in each seed, if it need not be the default. */
   readonly stormMs?: number;
   /** The seed that must find the bug. Default: any of the driver's seeds. */
@@ -175,6 +177,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     name: 'backup: a full backup mixes two histories of a cluster that was rolled back',
     scenario: 'rollback',
     breaks: ['restored-whole'],
+    message: /\{"id":\d+\}/,
     edits: [
       edit(
         'tools/cluster-backup/snapshot-witness.ts',

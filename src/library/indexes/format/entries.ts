@@ -9,17 +9,17 @@
  * field is left out.
  */
 
-import { isDate, isMap, isSet } from 'node:util/types';
 import { equalBytes } from '../../../base/bytes/bytes.js';
 import { DuplicateError, NokvError } from '../../../base/errors.js';
 import { INDEX_ELEMENTS_BYTES_MAX, INDEX_ELEMENTS_MAX, INDEX_ENTRY_BYTES_MAX } from '../../../base/limits.js';
-import { isBytes, isError } from '../../../base/realms.js';
+import { isError } from '../../../base/realms.js';
 import { KeyWriter } from '../../encoding/key-writer.js';
 import { appendBytes, appendElement, beginTuple, encodeOrdered } from '../../encoding/ordered.js';
 import { type CollectionLayout, joined, type LiveIndex } from '../collection-keys.js';
 import type { JoinedEntry } from '../host.js';
-import { keyDetail } from '../index-errors.js';
 import { folded } from './case-folding.js';
+import { fieldAt, INSIDE_ARRAY, isIndexable, UNREADABLE } from './row-fields.js';
+import { keyDetail } from './row-layout.js';
 
 export interface Entry {
   readonly index: LiveIndex;
@@ -41,34 +41,8 @@ export type Entries = readonly Entry[];
 /** Why a row cannot be indexed: one of its entries is impossible, or those of an array exceed a limit together. */
 type Fault = 'entry' | 'count' | 'size';
 
-/** Stands for the value of a row that cannot be decoded. Such a row has no entries. */
-export const UNREADABLE = Symbol('unreadable');
-
-/** Stands for a field whose path leads into the elements of an array. */
-const INSIDE_ARRAY = Object.freeze({});
-
 /** Holds the tuple that was encoded last. */
 const TUPLE = new KeyWriter();
-
-/**
- * Returns the field at a path. A missing field counts as null. If the path leads into the elements of a list or a map,
- * the result cannot be indexed. A null would hide the row from lookups, and exempt it from uniqueness.
- */
-export function fieldAt(value: unknown, path: readonly string[]): unknown {
-  let field = value;
-  for (const part of path) {
-    if (typeof field !== 'object' || field === null) return null;
-    if (!Object.hasOwn(field, part)) return missingIn(field, part);
-    field = (field as Record<string, unknown>)[part];
-  }
-  return field ?? null;
-}
-
-/** A position after the end of an array is an ordinary missing field. */
-function missingIn(container: object, part: string): object | null {
-  if (Array.isArray(container)) return /^\d+$/.test(part) ? null : INSIDE_ARRAY;
-  return isMap(container) || isSet(container) ? container : null;
-}
 
 /**
  * Returns the values that the field at a position gives to entries. For `each`, a value that is no array counts as its
@@ -78,9 +52,6 @@ function valuesAt(index: LiveIndex, at: number, value: unknown): readonly unknow
   const field = fieldAt(value, index.paths[at] as string[]);
   return at === index.eachAt && Array.isArray(field) ? field : [field];
 }
-
-export const isIndexable = (field: unknown): boolean =>
-  typeof field !== 'object' || field === null || isDate(field) || isBytes(field);
 
 /** Appends the entries of a decoded row, or none if it returns a fault. `stored` is the stored key of the row. */
 export function addEntries(entries: Entry[], index: LiveIndex, stored: Uint8Array, value: unknown): Fault | undefined {

@@ -6,22 +6,21 @@
 import { isDate } from 'node:util/types';
 import { NokvError, rangeError, typeError } from '../../../base/errors.js';
 import { INDEX_FIELDS_MAX } from '../../../base/limits.js';
-import type { CollectionLayout } from '../collection-keys.js';
-import { keyDetail } from '../index-errors.js';
 import type { RowForm } from './definition.js';
-import { fieldAt, isIndexable, UNREADABLE } from './entries.js';
+import { fieldAt, isIndexable, UNREADABLE } from './row-fields.js';
+import { keyDetail, type RowLayout } from './row-layout.js';
 
 /** The path of the field that is the key of a row, or the paths of the fields of a tuple key. */
 export type KeyFields = NonNullable<RowForm['key']>;
 
 /** A `key`, prepared for deriving and checking the keys of rows. */
 export class RowKey {
-  readonly #layout: CollectionLayout;
+  readonly #layout: RowLayout;
   readonly #key: KeyFields;
   readonly #fields: readonly string[];
   readonly #paths: readonly (readonly string[])[];
 
-  constructor(layout: CollectionLayout, key: KeyFields) {
+  constructor(layout: RowLayout, key: KeyFields) {
     this.#layout = layout;
     this.#key = key;
     this.#fields = [key].flat();
@@ -118,7 +117,7 @@ const isKeyValue = (value: unknown): boolean => value !== null && isIndexable(va
  * `IndexedRowWriter` checks its rows itself, so only code that writes rows without it needs this function.
  * @throws NokvError NOKV_INVALID, whose `details.field` names the field that is unusable or contradicts the key
  */
-export function mustMatchKey(layout: CollectionLayout, stored: Uint8Array, row: unknown): void {
+export function mustMatchKey(layout: RowLayout, stored: Uint8Array, row: unknown): void {
   const { key } = layout.form;
   const refusal = key === undefined ? undefined : new RowKey(layout, key).refusalOf(stored, row);
   if (refusal !== undefined) throw refusal;

@@ -18,8 +18,9 @@ import { type CollectionKeys, joined, type LiveIndex } from '../collection-keys.
 import { copied } from '../copied-argument.js';
 import { folded } from '../format/case-folding.js';
 import { type IndexShape, isSameShape } from '../format/definition.js';
-import { hasEntry, hasFields, isIndexable, writeClaim } from '../format/entries.js';
+import { hasEntry, hasFields, writeClaim } from '../format/entries.js';
 import { kindOf } from '../format/index-kinds.js';
+import { isIndexable } from '../format/row-fields.js';
 import type {
   ByteRange,
   ByteReads,

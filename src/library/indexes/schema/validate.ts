@@ -5,7 +5,7 @@ import { SCHEMA_ISSUES_MAX } from '../../../base/limits.js';
 import { isPromiseLike } from '../../../base/realms.js';
 import { dottedPath } from '../../encoding/lost-content.js';
 import type { CollectionLayout } from '../collection-keys.js';
-import { keyDetail } from '../index-errors.js';
+import { keyDetail } from '../format/row-layout.js';
 import type { SchemaIssue, SchemaResult, StandardSchema } from '../standard-schema.js';
 
 /** The names and positions that lead from a row to a field. In a `Map`, a step is the key. */

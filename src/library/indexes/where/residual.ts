@@ -3,7 +3,7 @@
 import { type FieldTest, storedFieldsTest } from '../../encoding/object/stored-fields.js';
 import { type AnyFilter, withStoredTest } from '../../queries/find.js';
 import type { Encodings } from '../format/definition.js';
-import { fieldAt } from '../format/entries.js';
+import { fieldAt } from '../format/row-fields.js';
 import type { Condition } from './parse.js';
 import { isEqual, isWithin } from './values.js';
 
