@@ -1,4 +1,4 @@
-/** `tsc --init` turns on `exactOptionalPropertyTypes`, under which a program must still be able to pass on its options. */
+/** `tsc --init` turns on `exactOptionalPropertyTypes`, and a program must still be able to pass on its options. */
 
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,7 +9,7 @@ import { optionsWithoutUndefined } from './optional-options.js';
 
 const TYPES = join(ROOT, 'dist/types');
 
-/** These types are passed to the API too, but they are the data of an error, a change or a file, and hold no options. */
+/** These types are passed to the API too, but they are the data of an error, a change or a file, not options. */
 const DATA = /^(\w*Error(Init|Details)?|CorruptionDetails|\w*Change|Topology\w*)$/;
 
 /** The declarations of `nokv/level` include these types of abstract-level. */

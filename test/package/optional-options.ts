@@ -38,8 +38,9 @@ export function optionsWithoutUndefined(
       ts.isClassLike(node) || (ts.isInterfaceDeclaration(node) && node.members.some(ts.isMethodSignature));
     if (side === 'input' && isHandle) return;
     // The API passes the arguments of a callback.
-    if (ts.isParameter(node))
+    if (ts.isParameter(node)) {
       return node.type && visit(node.type, ts.isFunctionTypeNode(node.parent) ? 'output' : 'input');
+    }
     if (ts.isTypeReferenceNode(node)) follow(checker.getSymbolAtLocation(node.typeName), side);
     if (ts.isExpressionWithTypeArguments(node)) follow(checker.getSymbolAtLocation(node.expression), side);
     const isOptional =

@@ -1,6 +1,6 @@
 /**
- * Gives scans the helpers of iterators. A scan is no iterator itself, because its `next` and `take` return rows. Node 26
- * has helpers only for synchronous iterators, so the scan of a cluster has only `toArray`.
+ * Gives scans the helpers of iterators. A scan is no iterator itself, because its `next` and `take` return rows.
+ * Node 26 has helpers only for synchronous iterators, so the scan of a cluster has only `toArray`.
  */
 
 import { forwardMethods } from '../forward-methods.js';

@@ -53,8 +53,9 @@ export async function define(host: IndexHost, name: string, options: AnyDefineOp
     await mustAllowVersion(host, name, request.version);
     const proposed = new CollectionKeys(host, name, { ...(await newEncodingsOf(unknown, request)), key });
     await mustAllowKey(host, name, proposed.form);
-    if (definition.isAdopting)
+    if (definition.isAdopting) {
       await mustBeAdoptable(new CollectionKeys(host, name, { ...proposed.form, key: definition.key }), options);
+    }
     definition = await proposed.transaction(async (transaction) => {
       const now = await inspect(proposed, transaction, request);
       if (now.isStored) return now.definition;

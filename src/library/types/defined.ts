@@ -117,8 +117,8 @@ type SyncIterable<K, V, T extends ReadTiming> = {
 }[T];
 
 /**
- * The scan of a defined collection. It is a `DatabaseScan`, which in an embedded database also works with `for...of`, and
- * has the helpers of iterators.
+ * The scan of a defined collection. It is a `DatabaseScan`, which in an embedded database also works with `for...of`,
+ * and has the helpers of iterators.
  */
 export type DefinedScan<K, V, T extends ReadTiming = ReadTiming> = SyncIterable<K, V, T> & DatabaseScan<K, V>;
 
@@ -254,7 +254,7 @@ export interface DefinedWrites<K, V> {
 export interface DefinedModify<K, V, I> {
   /**
    * Like `DefinedCollection.insert`, but buffers the write, and returns the row at once. An existing key fails the
-   * whole transaction with NOKV_CONFLICT, in the way that a duplicate of `put` does, and the transaction is not retried.
+   * whole transaction with NOKV_CONFLICT, as a duplicate of `put` does, and the transaction is not retried.
    */
   insert(row: I, options?: InsertExpiry): V;
   /**

@@ -87,7 +87,7 @@ export interface CountOptions {
 /**
  * The rows of a range, read from one snapshot. Iterate with `for...of` or `for await`, or call `next` or `take` and
  * then `close`. The helpers of iterators, such as `map` and `toArray`, work on the scan itself.
- * @cluster Only `for await` iterates, the only helper is `toArray`, and each row also has the `expiresAt` of a `TypedRow`.
+ * @cluster Only `for await` iterates, the only helper is `toArray`, and each row has the `expiresAt` of a `TypedRow`.
  */
 export interface Scan<K = Uint8Array, V = Uint8Array>
   extends Iterable<Row<K, V>>, AsyncIterable<Row<K, V>>, IteratorHelpers<Row<K, V>> {

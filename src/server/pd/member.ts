@@ -97,16 +97,8 @@ export async function startPdMember(env: Env, options: PdMemberOptions): Promise
     service = new PdService(env, opened, { scheduling, servesWithoutReports, localViews, clients: tracker });
     provide(service.records);
     const access = secret && new AccessGuard(env, { opened, service, auditLog });
-    const serverOptions = {
-      storeId,
-      tls,
-      secret,
-      access,
-      allowEverybody,
-      checkCaller,
-      tracker,
-      slow: opened.regions.slow,
-    };
+    const { slow } = opened.regions;
+    const serverOptions = { storeId, tls, secret, access, allowEverybody, checkCaller, tracker, slow };
     const server = await serveRpc(env, listen, serverOptions, service);
     const stopRepair = startReplicaRepair(env, opened, transport, options);
     const closeAll = closerOf(opened, server, close);

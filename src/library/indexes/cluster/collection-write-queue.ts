@@ -221,8 +221,8 @@ export class CollectionWriteQueue implements PendingWrites {
 }
 
 /**
- * Handles differ in their encodings or keys only if the collection was deleted and defined again. The older handle must then
- * fail alone.
+ * Handles differ in their encodings or keys only if the collection was deleted and defined again. The older
+ * handle must then fail alone.
  */
 function canShare({ keys: a }: Call, { keys: b }: Call): boolean {
   return a === b || (a.description === b.description && isSameKey(a.form.key, b.form.key));

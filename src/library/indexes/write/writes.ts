@@ -55,7 +55,7 @@ export const WRITE_NAMES = {
 /** Stands for the value of a delete. A put may store `undefined` under `object` and `msgpack`. */
 export const DELETED = Symbol('deleted');
 
-/** A value that `modify` or `insert` has already passed through the handle's schema and encoded. The write owns the bytes. */
+/** A value that `modify` or `insert` has passed through the schema and encoded. The write owns the bytes. */
 export class EncodedValue {
   readonly bytes: Buffer;
 
