@@ -32,9 +32,9 @@ export default class Top extends BaseCommand<typeof Top> {
     '{"end":true}. A cluster view lists the stores and the 20 busiest or unhealthy regions.\n\n' +
     'For a process, READS/s counts point reads ("-" with hotKeySampling: 0) and WRITES/s counts rows. For a cluster, both count ' +
     'rows, averaged by the leaders over the last seconds. WRITTEN/s and COMPACT/s are the bytes written to the log and by ' +
-    'compactions. Each P99 covers one interval, and is rounded up to at most twice the true value. STALLED sums the time that all writers were stopped or ' +
-    'slowed. LEADS is the regions that a store leads, out of those that it holds. R-P99 and W-P99 are the ' +
-    'latencies of its reads and writes, and READ-P99 and WRITE-P99 the highest of all stores.\n\n' +
+    'compactions. Each P99 covers one interval, and is rounded up to at most twice the true value. STALLED sums the time ' +
+    'that all writers were stopped or slowed. LEADS is the regions that a store leads, out of those that it holds. R-P99 and ' +
+    'W-P99 are the latencies of its reads and writes, and READ-P99 and WRITE-P99 the highest of all stores.\n\n' +
     'The command fails if the first request gets no answer. Later it shows DOWN (in JSON, a line with "error") and keeps trying. A ' +
     'node that hangs delays each sample of its cluster by 3 seconds or more.';
   static override examples = [
