@@ -42,6 +42,31 @@ async function bookingsOf(shape: Shape, options: object = {}): Promise<Bookings>
 }
 
 export function testWhere(test: Test): void {
+  test('a range without a defined bound matches no row that lacks the field', async (shape) => {
+    const where = { tenant: 'a', 'guest.name': range({ gte: undefined }) };
+    const plain = await bookingsOf(shape);
+    expect(idsIn(await plain.find({ where }))).toBe('a0 a2 a4');
+    for (const sparse of [false, true]) {
+      const indexes = { [sparse ? 'bySparse' : 'byGuest']: { fields: ['tenant', 'guest.name'], sparse } };
+      const indexed = await define(shape, { indexes });
+      expect(idsIn(await indexed.find({ where, orderBy: 'guest.name' }))).toBe('a0 a2 a4');
+      expect(await indexed.count({ where })).toBe(3);
+    }
+  });
+
+  test('maxRead gives no cursor that names a row of another tenant', async (shape) => {
+    const query = { where: { tenant: 'b', room: 'x', start: range({ gte: day(1) }) }, maxRead: 1 };
+    const byRoom = ['room', 'start'];
+    const bookings = await bookingsOf(shape, { indexes: { byRoom } });
+    await expect(bookings.find(query)).rejects.toMatchObject({
+      ...refusalOf('maxRead'),
+      message: expect.stringContaining("Declare byTenantRoomStart: ['tenant', 'room', 'start']") as string,
+    });
+    expect(idsIn(await bookings.find({ ...query, maxRead: undefined }))).toBe('b4 b2 b0');
+    const declared = await define(shape, { indexes: { byRoom, byTenantRoomStart: ['tenant', 'room', 'start'] } });
+    expect(idsIn(await declared.find(query))).toBe('b4');
+  });
+
   for (const valueEncoding of [undefined, 'msgpack', 'json']) {
     test(`reads the key or the index that fits best, in ${valueEncoding ?? 'default'} rows`, async (shape) => {
       const bookings = await bookingsOf(shape, { valueEncoding });

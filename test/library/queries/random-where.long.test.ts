@@ -75,6 +75,7 @@ class Run {
     expect(whole.examined, label).toBe(examined);
 
     const paging = { limit: 2 + random.below(12), maxRead: pick(random, [undefined, undefined, 9]) };
+    if (!model.allowsMaxRead(query)) paging.maxRead = undefined;
     const paged: Row[] = [];
     let cursor: string | undefined;
     do {

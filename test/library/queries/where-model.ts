@@ -173,7 +173,19 @@ export class Model {
   }
 
   /** Applies the planner's rule. Returns the number of rows that the query examines, or undefined if it is refused. */
-  examinedBy({ where, orderBy }: Query): number | undefined {
+  examinedBy(query: Query): number | undefined {
+    return this.#planOf(query)?.examined;
+  }
+
+  /** False if the query fixes the first field of a tuple key, but examines the rows of its other values too. */
+  allowsMaxRead(query: Query): boolean {
+    const [first = '', second] = this.#paths[0]!.fields;
+    const condition = query.where.get(first);
+    if (second === undefined || condition === undefined || !('value' in condition)) return true;
+    return isNullCondition(condition) || this.#planOf(query)?.exact.includes(first) === true;
+  }
+
+  #planOf({ where, orderBy }: Query): { examined: number; exact: readonly string[] } | undefined {
     const isFixed = (field: string): boolean => 'value' in (where.get(field) ?? {});
     const keyFields = this.#paths[0]!.fields;
     const wanted = orderBy.filter((field) => !isFixed(field));
@@ -193,9 +205,10 @@ export class Model {
           const wantedValue = this.#stored((condition as { value: unknown }).value);
           return compare(lowered(fieldOf(row, field)), lowered(wantedValue)) === 0;
         });
-      return [{ score: fixed + Number(isRanged) / 2, examined: [...this.rows.values()].filter(isRead).length }];
+      const exact = fields.slice(0, fixed).filter((field) => !ignoreCase.includes(field));
+      return [{ score: fixed + Number(isRanged) / 2, exact, examined: [...this.rows.values()].filter(isRead).length }];
     });
-    return plans.toSorted((a, b) => b.score - a.score)[0]?.examined;
+    return plans.toSorted((a, b) => b.score - a.score)[0];
   }
 }
 

@@ -79,13 +79,16 @@ function readOf(keys: CollectionKeys, query: object, names: ReadonlySet<string>,
   if (plan === undefined) throw missingOrder(keys, conditions, order);
 
   const { path, fixed, ranged } = plan;
+  const interval = ranged?.kind === 'range' ? ranged.interval : undefined;
   const isServed = (condition: Condition): boolean =>
-    condition === ranged || (fixed.includes(condition) && !path.folded.includes(condition.field));
+    condition === ranged ? interval !== undefined : fixed.includes(condition) && !path.folded.includes(condition.field);
   const remaining = conditions.filter((condition) => !isServed(condition));
+  if (((query as { maxRead?: unknown }).maxRead ?? Infinity) !== Infinity) {
+    mustConfineCursor(keys, conditions, remaining, order);
+  }
   const filter = residualFilter(keys.encodings, remaining, options.filter);
   if (filter !== undefined) options.filter = filter;
   const values = fixed.map((condition) => (condition as { readonly value: IndexValue }).value);
-  const interval = ranged?.kind === 'range' ? ranged.interval : undefined;
   const { index } = path;
   if (index === undefined) {
     return { index, range: {}, options: Object.assign(options, keyBoundsOf(keys.form, values, interval)) };
@@ -107,12 +110,39 @@ function pathsOf(keys: CollectionKeys): readonly AccessPath<IndexReader>[] {
   return paths;
 }
 
+/**
+ * With `maxRead`, a cursor names the last examined row even if that row does not match. The first field of a tuple key
+ * usually names the tenant, so a query that fixes this field must not examine the rows of its other values.
+ * @throws NokvError NOKV_INVALID
+ */
+function mustConfineCursor(
+  keys: CollectionKeys,
+  conditions: readonly Condition[],
+  remaining: readonly Condition[],
+  order: readonly string[],
+): void {
+  const [first, second] = [keys.form.key ?? []].flat();
+  if (first === undefined || second === undefined) return;
+  if (!remaining.some(({ kind, field }) => kind === 'equal' && field === first)) return;
+  const ranged = conditions.filter(({ kind }) => kind === 'range').map(({ field }) => field);
+  const fields = new Set([first, ...fieldsToDeclare(conditions, order), ...ranged]);
+  throw refusal(keys, 'maxRead', [
+    `with maxRead, the cursor could name a row with another "${shownField(first)}". ${declaration([...fields])}`,
+    'Add it to the option indexes of define, before the other indexes. Or leave out maxRead',
+  ]);
+}
+
 function missingOrder(keys: CollectionKeys, conditions: readonly Condition[], order: readonly string[]): Error {
-  const fields = fieldsToDeclare(conditions, order).map(shownField);
-  const words = fields.flatMap((field) => field.match(/[\p{L}\p{N}]+/gu) ?? []);
-  const name = `by${words.map((word) => word.replace(/^./u, (first) => first.toUpperCase())).join('')}`;
   return refusal(keys, 'orderBy', [
-    `no index gives the order by ${order.map(shownField).join(', ')}. Declare ${name}: ['${fields.join("', '")}']`,
+    `no index gives the order by ${order.map(shownField).join(', ')}. ${declaration(fieldsToDeclare(conditions, order))}`,
     'Add it to the option indexes of define. It may leave out the fields of where that not every query has',
   ]);
+}
+
+/** Returns the sentence of an error that names an index to declare. */
+function declaration(given: readonly string[]): string {
+  const fields = given.map(shownField);
+  const words = fields.flatMap((field) => field.match(/[\p{L}\p{N}]+/gu) ?? []);
+  const name = `by${words.map((word) => word.replace(/^./u, (first) => first.toUpperCase())).join('')}`;
+  return `Declare ${name}: ['${fields.join("', '")}']`;
 }

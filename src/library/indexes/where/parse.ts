@@ -16,7 +16,8 @@ import { type Bound, type Interval, type Scalar, typeOf } from './values.js';
 export type Condition =
   | { readonly kind: 'equal'; readonly field: string; readonly value: Scalar }
   | { readonly kind: 'null'; readonly field: string; readonly value: null }
-  | { readonly kind: 'range'; readonly field: string; readonly interval: Interval };
+  /** A range whose ends are both open has no interval. It matches any value that a range can, but never null. */
+  | { readonly kind: 'range'; readonly field: string; readonly interval: Interval | undefined };
 
 type Collection = Pick<CollectionLayout, 'name' | 'encodings'>;
 type Fault = readonly [reason: string, hint: string];
@@ -29,7 +30,7 @@ const RANGE_HINT = 'Give range at most one of gt and gte, and at most one of lt 
 
 export function refusal(
   { name }: Collection,
-  option: 'where' | 'orderBy',
+  option: 'where' | 'orderBy' | 'maxRead',
   [reason, hint]: Fault,
   field?: string,
 ): NokvError {
@@ -44,7 +45,7 @@ function badField(collection: Collection, field: string, [reason, hint]: Fault):
   return refusal(collection, 'where', [`the condition on "${shownField(field)}" ${reason}`, hint], field);
 }
 
-/** Returns the conditions of `where`, without a range whose ends are both open. @throws NokvError NOKV_INVALID */
+/** Returns the conditions of `where`. @throws NokvError NOKV_INVALID */
 export function conditionsOf(collection: Collection, where: unknown): Condition[] {
   if (!isRecord(where)) {
     throw refusal(collection, 'where', ['where must be a plain object', 'Leave it out to read all rows']);
@@ -67,8 +68,7 @@ export function conditionsOf(collection: Collection, where: unknown): Condition[
         throw badField(collection, field, [reason, 'Keep one range, and move the others to filter']);
       }
       ranged = field;
-      const interval = intervalOf(collection, field, bounds);
-      if (interval !== undefined) conditions.push({ kind: 'range', field, interval });
+      conditions.push({ kind: 'range', field, interval: intervalOf(collection, field, bounds) });
     }
   }
   return conditions;

@@ -5,7 +5,7 @@ import { type AnyFilter, withStoredTest } from '../../queries/find.js';
 import type { Encodings } from '../format/definition.js';
 import { fieldAt } from '../format/entries.js';
 import type { Condition } from './parse.js';
-import { isEqual, isWithin } from './values.js';
+import { isEqual, isWithin, typeOf } from './values.js';
 
 /** The caller's `filter` sees only the rows that meet the conditions. */
 export function residualFilter(
@@ -24,6 +24,8 @@ export function residualFilter(
 
 function testOf(condition: Condition): FieldTest {
   const path = condition.field.split('.');
-  if (condition.kind === 'range') return { path, accepts: (field) => isWithin(field, condition.interval) };
-  return { path, accepts: (field) => isEqual(field, condition.value) };
+  if (condition.kind !== 'range') return { path, accepts: (field) => isEqual(field, condition.value) };
+  const { interval } = condition;
+  if (interval === undefined) return { path, accepts: (field) => typeOf(field) !== undefined };
+  return { path, accepts: (field) => isWithin(field, interval) };
 }
