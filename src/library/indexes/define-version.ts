@@ -1,13 +1,15 @@
 /** Implements the options `version` and `upgrade` of `define`. The folder `upgrade` loads only if rows must change. */
 
 import { NokvError, rangeError, typeError } from '../../base/errors.js';
-import type { CollectionLayout } from './collection-keys.js';
+import type { ByteRow } from '../queries/row-source.js';
+import type { CollectionKeys, CollectionLayout } from './collection-keys.js';
 import { olderReleaseOf } from './define-key.js';
 import type { Definition, RowForm } from './format/definition.js';
 import { otherVersion, versionOf } from './format/row-version.js';
 import type { IndexHost } from './host.js';
 import { isCausedByRow } from './maintenance/backfill.js';
 import type { AnyDefineOptions } from './types.js';
+import { RowUpgrader } from './upgrade/row-upgrader.js';
 import { upgrade, type VersionRequest } from './upgrade/upgrade.js';
 
 /** Validates both options, and returns the version as a definition stores it. @throws TypeError, RangeError */
@@ -41,6 +43,28 @@ export async function mustAllowVersion(host: IndexHost, collection: string, vers
     details: { collection },
     hint: `${step}. Stop the programs of release 0.10.0 first, because they would read the new rows`,
   });
+}
+
+/**
+ * Returns a function that tries the upgrade of a row that is about to be adopted, or undefined for version 1. An
+ * adoption shuts out the program that uses the plain collection, so the trial after it comes too late for that program.
+ * @throws NokvError NOKV_INVALID for a missing upgrade function. The result throws it for a refused row.
+ */
+export function adoptionTrial(
+  { host, name, form }: CollectionKeys,
+  options: AnyDefineOptions,
+): ((row: ByteRow) => void) | undefined {
+  const version = versionOf(options);
+  if (version === 1) return undefined;
+  const state = 'No row has moved, so the program that uses the plain collection still works.';
+  const upgrader = new RowUpgrader(host, name, 1, { ...form, version }, options, state);
+  return (row) => {
+    try {
+      upgrader.valueOf(row);
+    } catch (error) {
+      throw upgrader.failure(row.key, error, `${state} Correct the upgrade function or the row, and call define again`);
+    }
+  };
 }
 
 /**

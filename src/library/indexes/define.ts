@@ -9,10 +9,11 @@ import { KEY_BYTES_MAX } from '../../base/limits.js';
 import { IN_METADATA } from '../../base/rows/metadata-key.js';
 import { BYTE_ROWS } from '../encoding/call-options.js';
 import { decodeRecord, mustMatchRecord, recordKeyOf } from '../encoding/encoding-record.js';
+import type { ByteRow } from '../queries/row-source.js';
 import { CollectionKeys, unfinishedAdoption } from './collection-keys.js';
 import { declaredShapes, declareIndexes } from './declared-indexes.js';
 import { mustAllowKey, olderReleaseOf, withKey } from './define-key.js';
-import { checkedVersion, mustAllowVersion, withVersion } from './define-version.js';
+import { adoptionTrial, checkedVersion, mustAllowVersion, withVersion } from './define-version.js';
 import { DefinedRows } from './defined-rows.js';
 import {
   decodeDefinition,
@@ -53,8 +54,10 @@ export async function define(host: IndexHost, name: string, options: AnyDefineOp
     await mustAllowVersion(host, name, request.version);
     const proposed = new CollectionKeys(host, name, { ...(await newEncodingsOf(unknown, request)), key });
     await mustAllowKey(host, name, proposed.form);
-    if (definition.isAdopting)
-      await mustBeAdoptable(new CollectionKeys(host, name, { ...proposed.form, key: definition.key }), options);
+    if (definition.isAdopting) {
+      const adopted = new CollectionKeys(host, name, { ...proposed.form, key: definition.key });
+      await mustBeAdoptable(adopted, options, adoptionTrial(proposed, options));
+    }
     definition = await proposed.transaction(async (transaction) => {
       const now = await inspect(proposed, transaction, request);
       if (now.isStored) return now.definition;
@@ -180,8 +183,15 @@ async function inspect(
   };
 }
 
-/** Decodes every plain row before the first one moves, because the stored encodings can never be changed. */
-async function mustBeAdoptable(keys: CollectionKeys, options: AnyDefineOptions): Promise<void> {
+/**
+ * Decodes every plain row before the first one moves, because the stored encodings can never be changed. `tryUpgrade`
+ * receives each row under the key that it will have after its move.
+ */
+async function mustBeAdoptable(
+  keys: CollectionKeys,
+  options: AnyDefineOptions,
+  tryUpgrade: ((row: ByteRow) => void) | undefined,
+): Promise<void> {
   const { plainPrefix: prefix } = keys;
   const format = BYTE_ROWS.with(keys.encodings, prefix);
   const keyBytesMax = KEY_BYTES_MAX - (keys.format.prefix.length - prefix.length);
@@ -196,6 +206,7 @@ async function mustBeAdoptable(keys: CollectionKeys, options: AnyDefineOptions):
         throw rangeError(`Cannot adopt collection "${keys.name}": a stored key exceeds ${keyBytesMax} bytes`);
       }
       mustKeepKey(keys, key, value);
+      tryUpgrade?.({ key: keys.rowKey(key.subarray(prefix.length)), value });
     }
   }
 }

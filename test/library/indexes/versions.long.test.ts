@@ -258,6 +258,31 @@ describe.each(FORMS)('in %s', (name) => {
     await db.define('new', { version: 5 });
     await expect(db.define('new', { version: 4 })).rejects.toMatchObject({ details: { version: 5, ownVersion: 4 } });
   });
+
+  test('an adoption whose upgrade would fail leaves the plain collection alone', async ({ db }) => {
+    await db.collection('rows', ENCODINGS).put(keyAt(0), { price: 0 });
+    for (const options of [{ version: 2 }, { ...V2, key: 'id' }]) {
+      await expect(define(db, { ...options, adopt: true })).rejects.toMatchObject({ code: 'NOKV_INVALID' });
+      expect(await db.collection('rows', ENCODINGS).get(keyAt(0))).toEqual({ price: 0 });
+    }
+  });
+});
+
+it('continues an adoption that another program has finished and upgraded', async () => {
+  const form = await start('another member');
+  const scenario = async (): Promise<void> => {
+    const rows = Array.from({ length: 201 }, (_, i) => ({ type: 'put' as const, key: keyAt(i), value: { price: i } }));
+    await form.db.collection('rows', ENCODINGS).batch(rows);
+    let faster: Promise<Rows> | undefined;
+    const onProgress = (): void => {
+      if (faster !== undefined) return;
+      faster = define(form.other, { ...V2, adopt: true });
+      form.block(form.db, 5000);
+    };
+    expect(await valuesOf(await define(form.db, { ...V2, adopt: true, onProgress }))).toEqual(centsOf(201));
+    await faster;
+  };
+  await form.settled(scenario());
 });
 
 it('bounds a step by the size of the new rows', async () => {

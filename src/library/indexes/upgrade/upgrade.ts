@@ -92,7 +92,15 @@ async function begin(
   const upgrader = new RowUpgrader(keys.host, keys.name, from, form, options, untouched(old));
   mustHoldKey(keys.name, form);
   await mustAllow();
-  if (old.isAdopting) await adopt(old);
+  try {
+    if (old.isAdopting) await adopt(old);
+  } catch (error) {
+    // Another program may have finished the adoption and begun the upgrade, which this program then continues.
+    if (!hasCode(error, 'NOKV_FORMAT')) throw error;
+    const now = await keys.read((reads) => readDefinition(keys, reads));
+    if (versionOf(now) === from) throw error;
+    return now;
+  }
   await new Trial(upgrader, old, shapes).run(options);
   // A process of release 0.10.0 may have joined during the trial.
   await mustAllow();
