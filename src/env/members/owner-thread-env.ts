@@ -21,7 +21,7 @@ import { forwardingLog } from '../workers/job-channel.js';
 import { NodeExecutor } from '../workers/node-executor.js';
 import { createHead } from './head-file.js';
 import type { OwnerThreadData } from './owner-thread.js';
-import { livingMembers, sweep } from './presence.js';
+import { hasOlderMember, livingMembers, sweep } from './presence.js';
 import { openTransport } from './transport.js';
 
 export interface OwnerThreadParts {
@@ -70,6 +70,7 @@ export function enterOwnerThread(): OwnerThreadParts {
       for (const endMs = env.clock.monotonicMs() + ms; env.clock.monotonicMs() < endMs;);
     },
     livingMembers: () => livingMembers(transport),
+    hasOlderMember: () => hasOlderMember(transport),
     sweep: () => sweep(transport),
   };
   const stopping = new AbortController();

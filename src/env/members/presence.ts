@@ -16,6 +16,11 @@ import { SOCKET_DRAFT_PREFIX } from './workdir-sockets.js';
 
 const NAME = /^LOCK\.member-(\d+)-[0-9a-f]{8}$/;
 /**
+ * From member protocol 4 on, a zero precedes the process id. The owner thus knows the protocol of a member that has not
+ * connected, and release 0.10.0 still recognizes the name and reads the same id.
+ */
+const OWN_PREFIX = 'LOCK.member-0';
+/**
  * Publishing a socket takes milliseconds. A process that has been stopped for this long in the middle of it gets an
  * error.
  */
@@ -23,7 +28,7 @@ const DRAFT_AGE_MS = 3_600_000;
 
 /** Implements `MemberSite.announce`. */
 export async function announce(transport: Transport): Promise<Pick<Listener, 'close'>> {
-  const name = `LOCK.member-${process.pid}-${randomUUID().slice(0, 8)}`;
+  const name = `${OWN_PREFIX}${process.pid}-${randomUUID().slice(0, 8)}`;
   const listener = await transport.publish(name);
   const keepSocket = removeAtExit(join(transport.workdir, name));
   return {
@@ -36,10 +41,20 @@ export async function announce(transport: Transport): Promise<Pick<Listener, 'cl
 
 /** Implements `MemberSite.livingMembers`. */
 export async function livingMembers(transport: Transport): Promise<string[]> {
+  return livingAmong(transport, namesIn(transport.workdir));
+}
+
+/** Implements `OwnerSite.hasOlderMember`. */
+export async function hasOlderMember(transport: Transport): Promise<boolean> {
+  const older = namesIn(transport.workdir).filter((name) => !name.startsWith(OWN_PREFIX));
+  return (await livingAmong(transport, older)).length > 0;
+}
+
+async function livingAmong(transport: Transport, names: readonly string[]): Promise<string[]> {
   const living: string[] = [];
-  for (const name of namesIn(transport.workdir)) {
+  for (const name of names) {
     const pid = NAME.exec(name)?.[1];
-    if (pid !== undefined && !(await transport.isDead(name, Number(pid)))) living.push(`pid ${pid}`);
+    if (pid !== undefined && !(await transport.isDead(name, Number(pid)))) living.push(`pid ${Number(pid)}`);
   }
   return living;
 }

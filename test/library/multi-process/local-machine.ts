@@ -196,6 +196,7 @@ export class LocalMachine {
       },
       createHead: () => this.fs.open(head, this.fs.stat(head) === undefined ? 'create' : 'update'),
       livingMembers: async () => [...this.#announced].map(() => 'a simulated member'),
+      hasOlderMember: () => Promise.resolve(false),
       sweep: async () => undefined,
       ...(this.block && { block: this.block }),
     };

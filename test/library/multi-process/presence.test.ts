@@ -6,7 +6,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { SILENT_LOG } from '../../../src/base/env.js';
 import { encodeLockRecord, ownLockRecord } from '../../../src/env/lock/lock-record.js';
 import { bindSocket } from '../../../src/env/lock/socket-lock.js';
-import { announce, livingMembers, sweep } from '../../../src/env/members/presence.js';
+import { announce, hasOlderMember, livingMembers, sweep } from '../../../src/env/members/presence.js';
 import { openTransport } from '../../../src/env/members/transport.js';
 import { throughLink } from '../../../src/env/members/workdir-sockets.js';
 import { NodeFs } from '../../../src/env/node-fs.js';
@@ -44,6 +44,17 @@ it('a member counts as alive while it listens, also under many probes at once', 
   for (const living of await Promise.all(probes)) expect(living).toEqual([`pid ${process.pid}`]);
   await presence.close();
   expect(readdirSync(workdir).filter((name) => name !== '.gitignore')).toEqual([]);
+});
+
+it('tells a living member of release 0.10.0 from a newer one by its name alone', async () => {
+  const { transport } = start();
+  const presence = await announce(transport);
+  expect(await hasOlderMember(transport)).toBe(false);
+  const older = await transport.publish(OWN_NAME);
+  expect(await hasOlderMember(transport)).toBe(true);
+  await older.close();
+  expect(await hasOlderMember(transport)).toBe(false);
+  await presence.close();
 });
 
 describe.runIf(hasPosix('Unix sockets'))('a refusal that may stem from a full backlog', () => {

@@ -11,7 +11,6 @@ import { errorToPlain, FormatError } from '../../../base/errors.js';
 import { VERSIONS } from '../../../base/features.js';
 import { KIB } from '../../../base/limits.js';
 import { OWNER_SOCKET_NAME } from '../../../base/member-site.js';
-import { Poller } from '../../../base/time/poll.js';
 import type { Db } from '../../../engine/db.js';
 import { lostFileIn } from '../../../engine/files/lost-file.js';
 import { resolveOptions } from '../../../engine/options.js';
@@ -48,9 +47,6 @@ const HELLO_BYTES_MAX = 4 * KIB;
 /** The interval at which changes of the files, and the progress of idle watches, reach the members. */
 const TICK_MS = 250;
 const SWEEP_TICKS = 240;
-/** The time that `#oldestVersion` gives the members of the previous owner to connect, and the interval of its polls. */
-const REJOIN_MS = 2000;
-const REJOIN_POLL_MS = 20;
 const MEMBER_ID = /^[0-9a-f]{16}$/;
 
 interface Joined {
@@ -301,14 +297,9 @@ export class MemberServer {
     await this.#db.parts.core.history.expire(isAlone);
   }
 
-  /** After a takeover, a member may live without having connected yet. It counts as old if it stays away. */
+  /** After a takeover, a member may live without having connected yet, so the announcements count too. */
   async #oldestVersion(): Promise<number> {
-    const poller = new Poller(this.#db.parts.env.clock, { delayMs: REJOIN_POLL_MS, timeoutMs: REJOIN_MS });
-    const areAllConnected = async (): Promise<boolean> =>
-      (await this.#site.livingMembers()).length <= this.#members.size;
-    // An owner that has closed has no members, and need not wait.
-    const isComplete = await poller.until(areAllConnected, (isDone) => isDone || this.#members.size === 0);
-    if (!isComplete) return VERSIONS.member.oldest;
+    if (await this.#site.hasOlderMember()) return VERSIONS.member.oldest;
     return Math.min(this.versionMax, ...Array.from(this.#members.values(), ({ member }) => member.version));
   }
 

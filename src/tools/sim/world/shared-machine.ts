@@ -241,6 +241,7 @@ export class SharedMachine implements NetHost {
       // A real wait ends a little late. An exact one would leave the end of a lease to rounding.
       block: (ms) => this.#world.spin(Math.ceil(1000 * ms) + 1),
       livingMembers: () => Promise.resolve([...this.#announced].map(({ name }) => name)),
+      hasOlderMember: () => Promise.resolve(false),
       sweep: () => Promise.resolve(),
     };
   }
