@@ -18,12 +18,14 @@ import { hasCode, NokvError } from '../../base/errors.js';
 import { splitCollectionKey } from '../../base/rows/collection-key.js';
 import { isCollectionKey } from '../../library/encoding/collection-prefix.js';
 import type { CollectionKeys } from '../../library/indexes/collection-keys.js';
+import { olderReleaseOf } from '../../library/indexes/define-key.js';
 import {
   decodeDefinition,
   type Definition,
   encodeDefinition,
   isSameEncodings,
   isSameShape,
+  needsFormFormat,
   withStaleIndexes,
   withUnhealthyRebuilds,
 } from '../../library/indexes/format/definition.js';
@@ -303,6 +305,13 @@ export class DefinedImport {
   async #publish({ keys: bare, path, source }: Collection): Promise<boolean> {
     const { signal, onWarning } = this.#options;
     const place = await this.#openPlace();
+    if (source !== undefined && needsFormFormat(source) && !(await bare.host.allowsObjectRows())) {
+      const [reason, step] = olderReleaseOf(bare.host);
+      throw new NokvError('NOKV_FORMAT', `Cannot import the definition of ${formatPath(path)}: ${reason}`, {
+        hint: `That release cannot read the collection. ${step}, and import again`,
+        details: { source: this.#options.source, collection: formatPath(path) },
+      });
+    }
     const marked = source && encodeDefinition(withStaleIndexes(source));
     const isPlainToo = this.#plainInSource.has(JSON.stringify(path));
     const found = await bare.transaction(async (transaction) => {

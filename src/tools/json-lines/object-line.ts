@@ -7,7 +7,8 @@
 import { NokvError } from '../../base/errors.js';
 import type { ObjectFields } from './import-format.js';
 import { compactJson, propertiesOf } from './json-text.js';
-import { checkedRow, type JsonParts, parseObject, type parseRow, shown } from './row-line.js';
+import { checkedRow, type JsonParts, parseObject, type parseRow, shown, TRAILER } from './row-line.js';
+import { isVersionLine } from './version-line.js';
 
 /** Returns a replacement for `parseRow`. @throws NokvError NOKV_INVALID for a tuple without a key encoding */
 export function objectParser(
@@ -23,6 +24,7 @@ export function objectParser(
   return (line) => {
     const parsed = parseObject(line);
     if (typeof parsed === 'string') return { problem: parsed };
+    if ('row_version' in parsed && isVersionLine(parsed)) return TRAILER;
     const properties = propertiesOf(line);
     const texts: string[] = [];
     for (const [i, name] of wanted.entries()) {

@@ -98,6 +98,23 @@ it('a file without a version needs --row-version once the collection has been up
   expect((await run(Collections, db)).stdout).toBe('rows  (defined, version 2)\n');
 });
 
+it('an import with --key-column reads the line that states the version', async () => {
+  const { at, db } = await stage();
+  writeFileSync(at('new.jsonl'), '{"collection":["rows"],"row_version":2}\n{"id":"new","cents":7}\n');
+  const argv = [at('new.jsonl'), ...ROWS, '--key-column', 'id'];
+  expect(await run(Import, db, ...argv, '--skip-bad')).toMatchObject(refusal('its rows have version 2'));
+  await upgradedIn(db);
+  expect(await run(Import, db, ...argv)).toMatchObject({ status: 0 });
+});
+
+it('an ingest does not replace the key of a collection', async () => {
+  const { at, db } = await stage();
+  expect(await run(SstExport, db, '--out', at('tables'))).toMatchObject({ status: 0 });
+  const tables = readdirSync(at('tables')).flatMap((file) => (file.endsWith('.sst') ? join(at('tables'), file) : []));
+  await withRows(at('keyed'), { key: 'id' }, () => undefined);
+  expect(await run(SstIngest, at('keyed'), ...tables)).toMatchObject(refusal('with another key'));
+});
+
 it('an ingest mixes no versions', async () => {
   const { at, db } = await stage();
   const tablesIn = async (name: string): Promise<string[]> => {

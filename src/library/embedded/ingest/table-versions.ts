@@ -8,6 +8,7 @@ import { NokvError } from '../../../base/errors.js';
 import { KIND_PUT } from '../../../engine/entry.js';
 import { TableReader } from '../../../engine/sst/table-reader.js';
 import { type Definition, definitionIfReadable } from '../../indexes/format/definition.js';
+import { isSameKey } from '../../indexes/format/row-key.js';
 import { isSameVersion, versionOf } from '../../indexes/format/row-version.js';
 import { storedDefinitions } from '../../indexes/tools/stored-definitions.js';
 import { classifyKey } from '../../indexes/tools/tools.js';
@@ -20,7 +21,7 @@ interface Ingested {
 
 /**
  * `place` is the target of the ingest.
- * @throws (rejects) NokvError NOKV_INVALID if it defines a collection of the tables with another version
+ * @throws (rejects) NokvError NOKV_INVALID if it defines a collection of the tables with another version or key
  */
 export async function mustKeepVersions(place: object, fs: Fs, files: readonly string[]): Promise<void> {
   const ingested = collectionsIn(fs, files);
@@ -33,6 +34,17 @@ export async function mustKeepVersions(place: object, fs: Fs, files: readonly st
     const target = definitionIfReadable(stored[i], collection);
     if (target === undefined) continue;
     const other = definitions.find((one) => !isSameVersion(one, target));
+    // The definition of the tables replaces that of the target, and the rows of neither side are checked against it.
+    if (other === undefined && definitions.some(({ key }) => !isSameKey(key, target.key))) {
+      throw new NokvError(
+        'NOKV_INVALID',
+        `Cannot ingest: the tables define the collection "${collection}" with another key`,
+        {
+          details: { collection },
+          hint: 'Use "nokv import", which checks each row against the key. To replace the collection, drop it first',
+        },
+      );
+    }
     if (other === undefined && (definitions.length > 0 || target.version === undefined)) continue;
     const tables = other === undefined ? 'the tables lack its definition' : `that of the tables ${stateOf(other)}`;
     const message = `Cannot ingest: the collection "${collection}" ${stateOf(target)}, and ${tables}`;
