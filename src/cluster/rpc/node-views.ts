@@ -8,7 +8,10 @@ export const NODE_VIEW = 'node';
 /** The name of the view that returns the node's stats, without keys (base/text/redacted-copy.ts). */
 export const NODE_STATS_VIEW = 'node-stats';
 
-/** Returns a view as JSON, or undefined if it is not one of the node's own. */
+/** True for the views that describe one node. No other node may answer them in its place. */
+export const isNodeView = (name: string): boolean => name === NODE_VIEW || name.startsWith(`${NODE_VIEW}-`);
+
+/** Returns a view as JSON, or undefined if it is not one of the node's own, or if the node is shutting down. */
 export type LocalViews = (name: string) => string | undefined;
 
 /** The name of the view that returns a list of FolderKeys. It has the ids of keys, which are not secret. */

@@ -52,12 +52,13 @@ export function sizeOfOperations(operations: readonly RowOperation[]): number {
 
 /** Returns the size of the rows in a result, with an overhead of `rowBytes` for each. */
 export function sizeOfResult(result: Result, rowBytes: number): number {
-  if (result.kind === 'backup') return result.table?.content.length ?? 0;
-  if (result.kind === 'execute') return result.output?.length ?? 0;
+  const { kind } = result;
+  if (kind === 'backup') return result.table?.content.length ?? 0;
+  if (kind === 'execute') return result.output?.length ?? 0;
   let bytes = 0;
-  if (result.kind === 'get') {
+  if (kind === 'get') {
     for (const found of result.values) if (found !== undefined) bytes += rowBytes + found.value.length;
-  } else if (result.kind === 'scan' || result.kind === 'changes') {
+  } else if (kind === 'scan' || kind === 'changes') {
     for (const { key, value } of result.rows) bytes += rowBytes + key.length + (value?.length ?? 0);
   }
   return bytes;

@@ -4,6 +4,7 @@
  */
 
 import type { Authenticator, Session } from '../../base/auth/authenticator.js';
+import type { SlowCaller } from '../../base/slow/slow-record.js';
 import type { Call, Request, RpcResponse } from './messages/calls.js';
 import type { RecordHolder, Remote } from './messages/cluster-record.js';
 import type { PeerMessage } from './messages/peer.js';
@@ -49,6 +50,8 @@ export interface ClientTracker {
 /** An open client connection, as the server shows it to its ClientTracker. */
 export interface ServedClient {
   readonly channel: Channel;
+  /** Stands for the connection among the owners of locks (slow/lock-owners.ts). */
+  readonly name: SlowCaller;
   /** Empty on a server without a secret. */
   readonly user: string;
   /** The name of the process, from the client's hello. */

@@ -1,18 +1,16 @@
 /**
- * What a node remembers about one client connection: its recent traffic, the snapshot that it holds, and the
- * transactions that it is committing. A node keeps none of these per connection for its own work, so this class derives
- * them from the responses. A plain read or write costs one increment and one switch.
+ * What a node remembers about one client connection: its recent traffic, and the snapshot that it holds. A node keeps
+ * neither per connection for its own work, so this class derives them from the responses. A plain read or write costs
+ * one increment and one switch.
  */
 
-import { crc32Of } from '../../base/bytes/crc32.js';
 import type { Clock } from '../../base/env.js';
-import { TransientMap } from '../../base/transient-map.js';
 import { heldBy } from '../../cluster/raftstore/txn/held-history.js';
 import { CALLER_SILENCE_MS_MAX } from '../../cluster/rpc/format.js';
 import type { Request, RpcResponse } from '../../cluster/rpc/messages/calls.js';
 import type { ConnectionReport, ConnectionTraffic } from '../../cluster/rpc/messages/clients.js';
-import type { ResolveCall, TransactionId, TxnStatusResult } from '../../cluster/rpc/messages/txn.js';
 import type { ServedClient, TrackedClient } from '../../cluster/rpc/services.js';
+import type { OwnedCommit } from '../../cluster/rpc/slow/lock-owners.js';
 
 /** The rates cover one to two of these intervals. */
 const SAMPLE_MS = 5_000;
@@ -31,23 +29,12 @@ const LONG_HOLD_MS = 10_000;
  * another connection, for example after a leader change.
  */
 const COMMIT_STEP_MS_MAX = 10_000;
-/** Such transactions are never removed by a response, so the older half is dropped at this limit. */
-const TRANSACTIONS_MAX = 1_024;
 
 export interface ActivityHost {
   readonly clock: Clock;
   /** Returns the time since a timestamp, in whole milliseconds and at least 1. */
   ageOf(timestamp: number): number;
   onClosed(activity: ClientActivity): void;
-}
-
-interface Commit {
-  /** The checksum of the primary key. A client can send the startTs of another client, but not its primary key. */
-  readonly primarySum: number;
-  /** The regions that the connection has prewritten, and has not committed or rolled back. */
-  readonly regionIds: Set<number>;
-  /** The monotonic time of the last prewrite or heartbeat. */
-  lastMs: number;
 }
 
 export class ClientActivity implements TrackedClient {
@@ -63,8 +50,6 @@ export class ClientActivity implements TrackedClient {
   #snapshot = 0;
   #snapshotMs = 0;
   #isLongHold = false;
-  /** By startTs. */
-  readonly #commits = new TransientMap<number, Commit>();
 
   constructor(host: ActivityHost, client: ServedClient, serial: number) {
     this.serial = serial;
@@ -74,7 +59,7 @@ export class ClientActivity implements TrackedClient {
     this.#older = this.#newer = this.#reading(this.#openedMs);
   }
 
-  onResponse({ call, regionId }: Request, { result }: RpcResponse): void {
+  onResponse({ call }: Request, { result }: RpcResponse): void {
     if (result === undefined) return;
     switch (call.kind) {
       case 'timestamp':
@@ -85,12 +70,6 @@ export class ClientActivity implements TrackedClient {
         if (held !== undefined) this.#recordSnapshot(held.version);
         return;
       }
-      case 'prewrite':
-        if (result.kind === 'prewrite' && result.unmet < 0) this.#recordCommit(call.transaction, regionId);
-        return;
-      case 'resolve':
-        if (result.kind === 'resolve') this.#recordResolve(call, result, regionId);
-        return;
       default:
     }
   }
@@ -105,20 +84,12 @@ export class ClientActivity implements TrackedClient {
     this.#host.onClosed(this);
   }
 
-  /** The startTs of the transactions whose locks may belong to this connection. */
-  get startTimestamps(): number[] {
-    return Array.from(this.#commits, ([startTs]) => startTs);
-  }
-
-  hasPrewritten(startTs: number, primaryKey: Uint8Array): boolean {
-    return this.#commits.get(startTs)?.primarySum === crc32Of(primaryKey);
-  }
-
-  report(id: string): ConnectionReport {
+  /** `commits` are the transactions that this connection owns. */
+  report(id: string, commits: readonly OwnedCommit[]): ConnectionReport {
     const { channel, program, user } = this.client;
     const nowMs = this.#host.clock.monotonicMs();
     const [from, to] = [this.#older, this.#reading(nowMs)];
-    const isCurrent = ([, { lastMs }]: [number, Commit]): boolean => channel.receivedMs - lastMs <= COMMIT_STEP_MS_MAX;
+    const isCurrent = ({ lastMs }: OwnedCommit): boolean => channel.receivedMs - lastMs <= COMMIT_STEP_MS_MAX;
     return {
       id,
       address: channel.connection.remoteAddress,
@@ -133,7 +104,7 @@ export class ClientActivity implements TrackedClient {
         sentBytes: to.sentBytes - from.sentBytes,
       },
       snapshotAgeMs: this.#holdsSnapshot ? this.#host.ageOf(this.#snapshot) : 0,
-      committing: [...this.#commits].filter(isCurrent).map(([startTs]) => startTs),
+      committing: commits.filter(isCurrent).map(({ startTs }) => startTs),
       watches: this.client.countWaiting('changes'),
     };
   }
@@ -159,32 +130,5 @@ export class ClientActivity implements TrackedClient {
     this.#snapshot = timestamp;
     this.#snapshotMs = this.client.channel.receivedMs;
     this.#isLongHold = timestamp !== 0 && this.#host.ageOf(timestamp) >= LONG_HOLD_MS;
-  }
-
-  #recordResolve({ step, transaction }: ResolveCall, { state, hasMore }: TxnStatusResult, regionId: number): void {
-    if (state === 'open') {
-      // A client that has reconnected is known by its heartbeat.
-      if (step === 'extend') this.#recordCommit(transaction, regionId);
-      return;
-    }
-    const commit = this.#commits.get(transaction.startTs);
-    if (commit === undefined || hasMore === true) return;
-    commit.regionIds.delete(regionId);
-    if (commit.regionIds.size === 0) this.#commits.delete(transaction.startTs);
-  }
-
-  #recordCommit({ startTs, primary }: TransactionId, regionId: number): void {
-    const lastMs = this.client.channel.receivedMs;
-    const known = this.#commits.get(startTs);
-    if (known !== undefined) {
-      known.regionIds.add(regionId);
-      known.lastMs = lastMs;
-      return;
-    }
-    if (this.#commits.size >= TRANSACTIONS_MAX) {
-      const oldestFirst = [...this.#commits].sort(([, a], [, b]) => a.lastMs - b.lastMs);
-      for (const [old] of oldestFirst.slice(0, TRANSACTIONS_MAX / 2)) this.#commits.delete(old);
-    }
-    this.#commits.set(startTs, { primarySum: crc32Of(primary.key), regionIds: new Set([regionId]), lastMs });
   }
 }

@@ -14,6 +14,7 @@ import { connectionId } from '../../cluster/rpc/connection-id.js';
 import type { ClientsCall, ConnectionReport, LockReport } from '../../cluster/rpc/messages/clients.js';
 import { programNameOf } from '../../cluster/rpc/net/handshake.js';
 import type { ClientTracker, ServedClient, TrackedClient } from '../../cluster/rpc/services.js';
+import type { LockOwners, OwnedCommit } from '../../cluster/rpc/slow/lock-owners.js';
 import { type ActivityHost, ClientActivity } from './client-activity.js';
 
 /** The hexadecimal digits of the random part of an id. */
@@ -29,6 +30,7 @@ export class ConnectedClients implements ClientTracker, ActivityHost {
   readonly clock: Clock;
   readonly #env: Env;
   readonly #opened: Pick<OpenedStore, 'store' | 'regions'>;
+  readonly #owners: LockOwners;
   readonly #audit: AuditLog;
   readonly #silentLog: ThrottledLog;
   readonly #activities = new Set<ClientActivity>();
@@ -40,6 +42,7 @@ export class ConnectedClients implements ClientTracker, ActivityHost {
     this.clock = env.clock;
     this.#env = env;
     this.#opened = opened;
+    this.#owners = opened.regions.slow.owners;
     this.#audit = new AuditLog(auditLog, env.clock);
     this.#silentLog = new ThrottledLog(env.log, env.clock, SILENT_LOGGED_MAX);
   }
@@ -54,7 +57,7 @@ export class ConnectedClients implements ClientTracker, ActivityHost {
   onClosed(activity: ClientActivity): void {
     this.#activities.delete(activity);
     if (!activity.isTimedOut) return;
-    const { address, program, user, committing, snapshotAgeMs } = activity.report('');
+    const { address, program, user, committing, snapshotAgeMs } = activity.report('', this.#commitsOf(activity));
     if (committing.length === 0 && snapshotAgeMs === 0) return;
     const fields = { address, program, user, unfinished_commits: committing.length, snapshot_age_ms: snapshotAgeMs };
     this.#silentLog.write(address, 'warn', 'a silent client was disconnected', fields);
@@ -68,15 +71,20 @@ export class ConnectedClients implements ClientTracker, ActivityHost {
   answer(call: ClientsCall): Reply {
     const activities = [...this.#activities];
     if (call.step === 'list') {
-      const reports = activities.map((one) => one.report(this.#idOf(one)));
+      const commits = Map.groupBy(this.#owners.all(), ({ owner }) => owner);
+      const reports = activities.map((one) => one.report(this.#idOf(one), commits.get(one.client.name) ?? []));
       return this.#result(reports, this.#locks());
     }
     const activity = activities.find((one) => this.#idOf(one) === call.connection);
     if (activity === undefined) return NO_CONNECTION;
-    const report = activity.report(call.connection);
+    const report = activity.report(call.connection, this.#commitsOf(activity));
     this.#audit.connectionClosed(report, report.id, report.program);
     activity.client.channel.close(undefined);
     return this.#result([report], []);
+  }
+
+  #commitsOf({ client }: ClientActivity): OwnedCommit[] {
+    return this.#owners.all().filter(({ owner }) => owner === client.name);
   }
 
   #result(connections: readonly ConnectionReport[], locks: readonly LockReport[]): Reply {
@@ -93,17 +101,15 @@ export class ConnectedClients implements ClientTracker, ActivityHost {
    * leadership may have moved since the prewrite.
    */
   #locks(): LockReport[] {
-    const claims = [...this.#activities].flatMap((activity) =>
-      activity.startTimestamps.map((startTs) => ({ startTs, activity })),
-    );
-    const claimsByStartTs = Map.groupBy(claims, ({ startTs }) => startTs);
+    const byName = new Map(this.#activities.values().map((one) => [one.client.name, one]));
     const reports: LockReport[] = [];
     for (const { locks, regionId, isLeader } of this.#opened.store.peers) {
       if (locks.isEmpty) continue;
       for (const { start: startTs, primaryKey } of locks.onePerTransaction()) {
-        const claim = claimsByStartTs.get(startTs)?.find(({ activity }) => activity.hasPrewritten(startTs, primaryKey));
-        if (claim === undefined && !isLeader) continue;
-        const connection = claim === undefined ? '' : this.#idOf(claim.activity);
+        const commit = this.#owners.get(startTs);
+        const activity = commit?.hasPrimary(primaryKey) === true ? byName.get(commit.owner) : undefined;
+        if (activity === undefined && !isLeader) continue;
+        const connection = activity === undefined ? '' : this.#idOf(activity);
         const [count, ageMs] = [locks.countOf(startTs), this.ageOf(startTs)];
         reports.push({ startTs, regionId, isLeader, count, ageMs, connection });
       }

@@ -12,7 +12,7 @@ import { answerRecordCall, hasCatalog, observeNode } from '../../cluster/raftsto
 import { IdentitySearch } from '../../cluster/raftstore/lifecycle/identity-search.js';
 import type { OpenedStore } from '../../cluster/raftstore/open-store.js';
 import type { Regions } from '../../cluster/raftstore/regions.js';
-import { found, type Reply } from '../../cluster/raftstore/responses.js';
+import { found, type Reply, STOPPING } from '../../cluster/raftstore/responses.js';
 import type { Store } from '../../cluster/raftstore/store.js';
 import type { Request, RpcResponse } from '../../cluster/rpc/messages/calls.js';
 import {
@@ -26,7 +26,7 @@ import {
 } from '../../cluster/rpc/messages/cluster-record.js';
 import { encryptionRuleOf } from '../../cluster/rpc/messages/key-rule.js';
 import type { IdentityMessage, PeerMessage } from '../../cluster/rpc/messages/peer.js';
-import type { LocalViews } from '../../cluster/rpc/node-views.js';
+import { isNodeView, type LocalViews } from '../../cluster/rpc/node-views.js';
 import { isPdStore } from '../../cluster/rpc/pd-region.js';
 import type { StoreService, Transport } from '../../cluster/rpc/services.js';
 import type { ConnectedClients } from '../clients/connected-clients.js';
@@ -179,8 +179,12 @@ export class NodeService implements StoreService, RecordHolder {
     if (call.kind === 'inspect' && this.#inspections !== undefined) {
       return this.#inspections.handle(call).then((reply) => this.#ownResponse(reply));
     }
-    const json = call.kind === 'view' ? this.#localViews?.(call.name) : undefined;
-    if (json !== undefined) return Promise.resolve(this.#ownResponse(found({ kind: 'view', json })));
+    if (call.kind === 'view' && this.#localViews !== undefined) {
+      const json = this.#localViews(call.name);
+      if (json !== undefined) return Promise.resolve(this.#ownResponse(found({ kind: 'view', json })));
+      // The store would pass the request on to PD, and the caller would take the keys of PD for those of this store.
+      if (isNodeView(call.name)) return Promise.resolve(this.#ownResponse(STOPPING));
+    }
     return this.#store.handle(request, isGone);
   }
 

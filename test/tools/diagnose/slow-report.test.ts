@@ -23,6 +23,7 @@ import type { ClusterOptions } from '../../support/simulated-cluster.js';
 /** A cluster whose nodes answer their own views, as they do in `nokv serve` and `nokv pd`. */
 class WatchedWorld extends SecuredWorld {
   readonly log = new KeptLog();
+  readonly monitors = new Map<number, NodeMonitor>();
   readonly processes = new Map<number, SimProcess>();
   /** These stores answer like those of 0.10.0. */
   readonly oldStores = new Set<number>();
@@ -35,6 +36,7 @@ class WatchedWorld extends SecuredWorld {
       const started = start();
       this.processes.set(storeId, started.process);
       monitor = new NodeMonitor(started.env, { workdir: '/store' }, undefined);
+      this.monitors.set(storeId, monitor);
       return { ...started, env: { ...started.env, log: this.log } };
     };
     const localViews = (name: string): string | undefined => {
@@ -90,6 +92,7 @@ async function start(options: ClusterOptions = {}): Promise<WatchedWorld> {
     app: { write: [''] },
     batch: { write: [''] },
     shop: { read: ['shop:'], roles: ['monitor'] },
+    clerk: { write: ['a', 'z'] },
     watcher: { roles: ['monitor'] },
   });
   await world.begin();
@@ -200,6 +203,49 @@ describe('nokv slow', () => {
       ['write', 'z', 'batch'],
     ]);
     for (const wait of waits) expect(wait).toMatchObject({ count: 1, total_ms: wait.duration_ms });
+  });
+
+  /** Lets `batch` prewrite the keys a and z, which lie in two regions of one store. */
+  async function lockTwoRegions() {
+    const world = await start({ stores: [1], cuts: ['n'] });
+    const { calls } = await world.reachAs('batch');
+    const rowOf = (key: string) => ({ family: FAMILY_DEFAULT, key: Buffer.from(key) });
+    const startTs = await world.settled(calls.timestamps.next(0, calls.nowMs() + 5000));
+    const transaction = { startTs, primary: rowOf('a') };
+    const prewriteOf = (key: string) =>
+      ({ kind: 'prewrite', transaction, conditions: [], operations: [{ type: 'del', ...rowOf(key) }] }) as const;
+    for (const key of ['a', 'z']) await world.settled(calls.run('prewrite', prewriteOf(key), 0));
+    return { world, prewriteOf };
+  }
+
+  it('does not blame a lock on a user whose prewrite was denied', async () => {
+    const { world, prewriteOf } = await lockTwoRegions();
+    const { calls } = await world.reachAs('shop');
+    await expect(world.settled(calls.run('prewrite', prewriteOf('z'), 0))).rejects.toMatchObject({
+      code: 'NOKV_DENIED',
+    });
+    await world.settled((await world.client('app')).db.get('z'));
+    const { records } = await world.slow();
+    expect(records.filter(({ user }) => user === 'app')).toMatchObject([{ cause: 'lock', holder: { user: 'batch' } }]);
+  });
+
+  it('counts as a wait for a lock the time in which the node resolves it for a restricted user', async () => {
+    const { world } = await lockTwoRegions();
+    const { db } = await world.client('clerk');
+    world.machine(1).delaySyncs(600);
+    await world.settled(db.get('z'));
+    const own = (await world.slow()).records.filter(({ user }) => user === 'clerk');
+    expect(own).toMatchObject([{ cause: 'lock', count: 1, holder: { user: 'batch' } }]);
+  });
+
+  it('gets no view of PD from a store that is shutting down', async () => {
+    const world = await start({ stores: [1] });
+    // `nokv serve` closes the monitor first, and its server only after the leaders have been handed over.
+    world.monitors.get(1)!.close();
+    const { folders, gaps } = await world.settled(world.admin().keys());
+    expect(folders.map(({ node }) => node)).toEqual(['pd 1']);
+    expect(gaps).toEqual([expect.stringMatching(/^store 1 .*shutting down/)]);
+    expect((await world.slow()).nodes[0]?.problem).toContain('shutting down');
   });
 
   it('names the stopped client that holds a reservation', async () => {

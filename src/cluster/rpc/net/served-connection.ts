@@ -85,10 +85,12 @@ const RESULT_BYTES_MAX = 4 * MIB;
 /** A request in progress. */
 class Served {
   readonly id: number;
+  /** When the chunk of input that completed the request arrived. */
   readonly beganMs: number;
   /** Set while the request is admitted. */
   permit: Permit | undefined = undefined;
   kind: Call['kind'] = 'status';
+  /** Set while the request is traced. */
   decoded: Request | undefined = undefined;
   wireBytes = 0;
   /** True once the caller has cancelled the request or disconnected. A cancelled request still gets a response. */
@@ -113,7 +115,7 @@ export class ServedConnection implements ChannelHost {
   #session: Session | undefined = undefined;
   /** Set together with `#caller` if the caller is a client. */
   #tracked: TrackedClient | undefined = undefined;
-  /** The caller, as the records of slow requests name it. */
+  /** The caller, as the records of slow requests and the owners of locks name it. */
   #name: SlowCaller = {};
   /** The cluster record that the welcome carried. */
   #welcomed: ClusterRecord | undefined = undefined;
@@ -301,6 +303,7 @@ export class ServedConnection implements ChannelHost {
     if (hello.storeId !== 0 || this.channel.isClosed) return;
     this.#tracked = this.#state.tracker?.track({
       channel: this.channel,
+      name: this.#name,
       user: this.#session?.user ?? '',
       program: hello.address.slice(0, PROGRAM_LENGTH_MAX),
       countWaiting: (kind) => this.#requests.values().filter((one) => one.kind === kind && one.permit).length,
@@ -327,7 +330,7 @@ export class ServedConnection implements ChannelHost {
     const state = this.#state;
     const { admission } = state;
     const wireBytes = fields.end - fields.at;
-    const request = new Served(fields.read(), state.env.clock.monotonicMs());
+    const request = new Served(fields.read(), this.channel.receivedMs);
     if (this.#requests.has(request.id)) throw protocolViolation('a request with an id that is already in use');
     if (this.#caller?.storeId === 0) fields.itemsMax = admission.itemsMax;
     const decoded = readRequest(fields);
@@ -361,8 +364,13 @@ export class ServedConnection implements ChannelHost {
       (response) => {
         this.#tracked?.onResponse(limited, response);
         const amending = session && state.access.amend?.(session, limited, response);
-        if (amending === undefined) this.#respond(request, response);
-        else void amending.then((amended) => this.#respond(request, amended));
+        if (amending === undefined) {
+          this.#respond(request, response);
+          return;
+        }
+        // The guard may take long to resolve a lock. That time belongs to the wait between two refusals.
+        this.#endTrace(request, state.env.clock.monotonicMs() - request.beganMs, response);
+        void amending.then((amended) => this.#respond(request, amended));
       },
       (error: unknown) => {
         state.env.log.write('error', 'a request failed', { message: String(error) });
@@ -377,15 +385,20 @@ export class ServedConnection implements ChannelHost {
   }
 
   #respond(request: Served, response: RpcResponse): void {
-    const { env, times, slow } = this.#state;
+    const { env, times } = this.#state;
     this.#release(request);
     const ms = env.clock.monotonicMs() - request.beganMs;
     times.record(request.kind, ms, response);
-    if (request.decoded !== undefined) slow.end(request.decoded, this.#name, request.wireBytes, ms, response);
+    this.#endTrace(request, ms, response);
     if (this.channel.isClosed || this.#closeIfRevoked()) return;
     request.answer = response;
     this.#answered.push(request);
     this.channel.scheduleFlush();
+  }
+
+  #endTrace(request: Served, ms: number, response: RpcResponse): void {
+    if (request.decoded !== undefined) this.#state.slow.end(request.decoded, this.#name, request, ms, response);
+    request.decoded = undefined;
   }
 
   /**

@@ -6,16 +6,18 @@
  */
 
 import type { SlowCaller } from '../../../base/slow/slow-record.js';
-import type { Call, Result } from '../messages/calls.js';
+import { TransientMap } from '../../../base/transient-map.js';
+import type { ReserveCall } from '../messages/txn.js';
+import { LockOwners } from './lock-owners.js';
 
 /** A client that has not met the lock again for this long has given up, and its next attempt begins a new wait. */
 const RETRY_MS_MAX = 2_500;
-/** Beyond these limits, the oldest entries are dropped. Most belong to transactions that have ended elsewhere. */
-const HOLDERS_MAX = 16_384;
+/** Beyond these limits, the oldest entries are dropped. Most belong to transactions that have ended. */
+const RESERVATIONS_MAX = 4096;
 const WAITS_MAX = 4096;
 
 export interface LockWait {
-  readonly holder: SlowCaller | undefined;
+  holder: SlowCaller | undefined;
   /** The monotonic times of the first and the last refusal. */
   readonly firstMs: number;
   lastMs: number;
@@ -24,27 +26,24 @@ export interface LockWait {
 }
 
 export class LockWaits {
-  /** By the holder id of a reservation, or by the negated startTs of a transaction, as in `holderOfLocks`. */
-  readonly #holders = new Map<number, SlowCaller>();
-  readonly #waits = new Map<string, LockWait>();
+  readonly owners = new LockOwners();
+  /** By holder id. Only a transaction that has met a lock or a conflict makes a reservation. */
+  readonly #reservations = new TransientMap<number, SlowCaller>();
+  readonly #waits = new TransientMap<string, LockWait>();
 
-  /** Notes the holder when its request arrives, because others meet its locks before it gets the response. */
-  onRequest(call: Call, caller: SlowCaller): void {
-    if (call.kind === 'prewrite') setBounded(this.#holders, -call.transaction.startTs, caller, HOLDERS_MAX);
-    if (call.kind !== 'reserve') return;
-    if (call.reads.length === 0) this.#holders.delete(call.holder);
-    else setBounded(this.#holders, call.holder, caller, HOLDERS_MAX);
+  /** Notes the holder when its request arrives, because others wait for its rows before it gets the response. */
+  onReserve({ holder, reads }: ReserveCall, caller: SlowCaller): void {
+    if (reads.length === 0) this.onReleased(holder);
+    else setBounded(this.#reservations, holder, caller, RESERVATIONS_MAX);
   }
 
-  onResult(call: Call, result: Result): void {
-    if (call.kind === 'write' && call.holder !== undefined) this.#holders.delete(call.holder);
-    // A status check decides a transaction, but its locks in other regions of this store remain until they are met.
-    if (call.kind !== 'resolve' || result.kind !== 'resolve' || call.step === 'ask') return;
-    if (result.state !== 'open' && result.hasMore !== true) this.#holders.delete(-call.transaction.startTs);
+  onReleased(holder: number): void {
+    this.#reservations.delete(holder);
   }
 
+  /** `holder` is the id of a reservation, or the negated startTs of a transaction, as in `holderOfLocks`. */
   holderOf(holder: number): SlowCaller | undefined {
-    return this.#holders.get(holder);
+    return holder < 0 ? this.owners.get(-holder)?.owner : this.#reservations.get(holder);
   }
 
   /** Returns the wait of a caller whose request has just been refused because of the transaction with this startTs. */
@@ -52,17 +51,19 @@ export class LockWaits {
     const name = `${client} ${startTs}`;
     let wait = this.#waits.get(name);
     if (wait === undefined || nowMs - wait.lastMs > RETRY_MS_MAX) {
-      wait = { holder: this.holderOf(-startTs), firstMs: nowMs, lastMs: nowMs, recordedMs: 0 };
+      wait = { holder: undefined, firstMs: nowMs, lastMs: nowMs, recordedMs: 0 };
       setBounded(this.#waits, name, wait, WAITS_MAX);
     }
+    // The owner is unknown until its prewrite has been answered.
+    wait.holder ??= this.owners.get(startTs)?.owner;
     wait.lastMs = nowMs;
     return wait;
   }
 }
 
-/** A full map drops its older half at once, because finding the first key takes long after many deletions. */
-function setBounded<K, V>(map: Map<K, V>, key: K, value: V, sizeMax: number): void {
+/** A full map drops its older half at once, because finding the first key copies all entries. */
+function setBounded<K, V>(map: TransientMap<K, V>, key: K, value: V, sizeMax: number): void {
   map.set(key, value);
   if (map.size <= sizeMax) return;
-  for (const old of map.keys().take(sizeMax / 2)) map.delete(old);
+  for (const [old] of [...map].slice(0, sizeMax / 2)) map.delete(old);
 }

@@ -41,7 +41,7 @@ interface Blockers {
 
 export class RequestTrace {
   readonly #host: TraceHost;
-  #stage: Stage | EntryProgress = 'queue';
+  #stage: Stage | EntryProgress;
   #sinceMs: number;
   #queueMs = 0;
   #lockMs = 0;
@@ -51,8 +51,9 @@ export class RequestTrace {
   #blockers: Blockers | undefined = undefined;
 
   /** `arrivedMs` is a time of the monotonic clock. */
-  constructor(host: TraceHost, arrivedMs: number) {
+  constructor(host: TraceHost, arrivedMs: number, stage: Stage) {
     this.#host = host;
+    this.#stage = stage;
     this.#sinceMs = host.thread.watch(arrivedMs);
   }
 

@@ -1,6 +1,6 @@
 /**
- * Records the slow and the large requests of a node, and logs some of them. A quick and small request only passes two
- * comparisons here. The log never gets a key, and the access guard removes keys from the view.
+ * Records the slow and the large requests of a node, and logs some of them. A quick and small request only gets its
+ * trace here, and updates the owners of locks. The log never gets a key, and the access guard removes keys from the view.
  */
 
 import { asBuffer } from '../../../base/bytes/bytes.js';
@@ -9,8 +9,9 @@ import { LARGE_BYTES, SlowLog } from '../../../base/slow/slow-log.js';
 import { SLOW_MS, type SlowCaller, type SlowEvent, type SlowRecord } from '../../../base/slow/slow-record.js';
 import { ThreadClock } from '../../../base/slow/thread-clock.js';
 import { ThrottledLog } from '../../../base/throttled-log.js';
-import type { Call, Failure, Request, RpcResponse } from '../messages/calls.js';
+import type { Call, Failure, Request, Result, RpcResponse } from '../messages/calls.js';
 import { sizeOfResult } from '../request-cost.js';
+import type { LockOwners } from './lock-owners.js';
 import { LockWaits } from './lock-waits.js';
 import { RequestTrace, type TraceHost } from './request-trace.js';
 import { KEY_BYTES_KEPT, prefixOf, RECENT_SLOW_MS, type SlowView } from './slow-view.js';
@@ -24,6 +25,12 @@ const RECORDED_CALLS: ReadonlySet<Call['kind']> = new Set([
   ...(['prewrite', 'resolve', 'validate', 'reserve', 'timestamp', 'region-timestamp', 'ids'] as const),
   ...(['status', 'digest', 'content-digest'] as const),
 ]);
+
+/** The monotonic time at which a request has arrived, and its size on the wire. */
+interface Arrival {
+  readonly beganMs: number;
+  readonly wireBytes: number;
+}
 
 export interface SlowRequestsOptions {
   /** The log of the engine, whose stalls the node shows and logs as its own. */
@@ -59,6 +66,10 @@ export class SlowRequests implements TraceHost {
     for (const one of [this.log, options.engine]) if (one !== undefined) one.onEvent = (event) => this.#write(event);
   }
 
+  get owners(): LockOwners {
+    return this.#locks.owners;
+  }
+
   holderOf(holder: number): SlowCaller | undefined {
     return this.#locks.holderOf(holder);
   }
@@ -66,20 +77,41 @@ export class SlowRequests implements TraceHost {
   /** Gives a request its trace. `arrivedMs` is a time of the monotonic clock. */
   begin(request: Request, caller: SlowCaller, arrivedMs: number): void {
     const { call } = request;
-    request.trace = new RequestTrace(this, arrivedMs);
-    if (call.kind === 'timestamp' || call.kind === 'ids') request.trace.enter('timestamp', 0);
-    else this.#locks.onRequest(call, caller);
+    const { kind } = call;
+    request.trace = new RequestTrace(this, arrivedMs, kind === 'timestamp' || kind === 'ids' ? 'timestamp' : 'queue');
+    if (kind === 'reserve') this.#locks.onReserve(call, caller);
   }
 
-  /** A request of `wireBytes` has been answered after `ms`. */
-  end(request: Request, caller: SlowCaller, wireBytes: number, ms: number, { result, failure }: RpcResponse): void {
+  /** A request has been answered after `ms`. */
+  end(request: Request, caller: SlowCaller, { beganMs, wireBytes }: Arrival, ms: number, response: RpcResponse): void {
+    const { call, regionId } = request;
+    const { result, failure } = response;
+    let bytes = wireBytes;
+    // The calls and the results have many shapes, so each reading of `kind` is a slow lookup.
+    switch (result?.kind) {
+      case undefined:
+        break;
+      case 'write':
+        if (call.kind === 'write' && call.holder !== undefined) this.#locks.onReleased(call.holder);
+        break;
+      case 'prewrite':
+        if (call.kind === 'prewrite' && result.unmet < 0)
+          this.owners.onLocked(call.transaction, regionId, caller, beganMs);
+        break;
+      case 'resolve':
+        if (call.kind === 'resolve') this.owners.onResolved(call, result, regionId, caller, beganMs);
+        break;
+      default:
+        bytes += sizeOfResult(result as Result, 0);
+    }
+    if (ms >= SLOW_MS || bytes >= LARGE_BYTES || failure !== undefined)
+      this.#record(request, caller, bytes, ms, failure);
+  }
+
+  #record(request: Request, caller: SlowCaller, bytes: number, ms: number, failure: Failure | undefined): void {
     const { call, trace } = request;
-    if (result !== undefined) this.#locks.onResult(call, result);
-    const bytes = result === undefined ? wireBytes : wireBytes + sizeOfResult(result, 0);
-    const isLocked = failure?.code === 'NOKV_KEY_LOCKED';
-    if (ms < SLOW_MS && bytes < LARGE_BYTES && !isLocked) return;
     if (trace === undefined || !RECORDED_CALLS.has(call.kind)) return;
-    if (isLocked) this.#endLocked(request, caller, bytes, failure);
+    if (failure?.code === 'NOKV_KEY_LOCKED') this.#endLocked(request, caller, bytes, failure);
     if (ms < SLOW_MS && bytes < LARGE_BYTES) return;
     const event = { duration_ms: ms, bytes, waits: trace.finish(ms), holder: trace.blocker, error: failure?.code };
     this.#add(request, caller, event, firstRowOf(call));
