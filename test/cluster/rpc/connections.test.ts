@@ -28,7 +28,7 @@ describe('serveRpc', () => {
     expect(connection.caller.node).toMatchObject({ clusterId: 'c-1', storeId: 1 });
     const answers = ['a', 'b', 'c'].map((key, i) => ask(connection, requestOf(key, i * 20_000)));
     await rpc.pass(1000);
-    expect(service.requests.map(({ request }) => request)).toEqual(
+    expect(service.requests.map(({ request }) => ({ ...request, trace: undefined }))).toEqual(
       ['a', 'b', 'c'].map((key, i) => requestOf(key, i * 20_000)),
     );
     service.requests[2]?.answer(answerOf(2));

@@ -1,6 +1,7 @@
 /**
- * Records the slow and the large requests of a node, and logs some of them. A quick and small request only gets its
- * trace here, and updates the owners of locks. The log never gets a key, and the access guard removes keys from the view.
+ * Records the slow and the large requests of a node, and logs some of them. For a quick and small request, this class
+ * only creates the trace and updates the owners of locks. The log never gets a key, and the access guard removes keys
+ * from the view.
  */
 
 import { asBuffer } from '../../../base/bytes/bytes.js';
@@ -87,7 +88,6 @@ export class SlowRequests implements TraceHost {
     const { call, regionId } = request;
     const { result, failure } = response;
     let bytes = wireBytes;
-    // The calls and the results have many shapes, so each reading of `kind` is a slow lookup.
     switch (result?.kind) {
       case undefined:
         break;
@@ -95,8 +95,9 @@ export class SlowRequests implements TraceHost {
         if (call.kind === 'write' && call.holder !== undefined) this.#locks.onReleased(call.holder);
         break;
       case 'prewrite':
-        if (call.kind === 'prewrite' && result.unmet < 0)
+        if (call.kind === 'prewrite' && result.unmet < 0) {
           this.owners.onLocked(call.transaction, regionId, caller, beganMs);
+        }
         break;
       case 'resolve':
         if (call.kind === 'resolve') this.owners.onResolved(call, result, regionId, caller, beganMs);
@@ -104,8 +105,9 @@ export class SlowRequests implements TraceHost {
       default:
         bytes += sizeOfResult(result as Result, 0);
     }
-    if (ms >= SLOW_MS || bytes >= LARGE_BYTES || failure !== undefined)
+    if (ms >= SLOW_MS || bytes >= LARGE_BYTES || failure !== undefined) {
       this.#record(request, caller, bytes, ms, failure);
+    }
   }
 
   #record(request: Request, caller: SlowCaller, bytes: number, ms: number, failure: Failure | undefined): void {
