@@ -132,7 +132,7 @@ export const FEW_KINDS = 3;
 /** The maximum number of initial regions. */
 const REGIONS_MAX = 8;
 const LOSS_MAX = 10;
-const SPREAD_STORES = 5;
+export const SPREAD_STORES = 5;
 /** The number of replicas of a region that is not placed on all stores. */
 export const SPREAD_REPLICAS = 3;
 

@@ -20,7 +20,7 @@ import { runMembershipDrill } from '../faults/membership-drills.js';
 import { maybeRunOutageDrills } from '../faults/outage-drills.js';
 import { maybeRunSteeringDrill, startSteering } from '../faults/steering.js';
 import { Storm } from '../faults/storm.js';
-import { startUnequalDisks } from '../faults/unequal-disks.js';
+import { fitToUnequalDisks, startUnequalDisks } from '../faults/unequal-disks.js';
 import { findCorruption } from '../nodes/workdir.js';
 import { drawPlan, type FaultKind, replicasOf, USUAL_TIMEOUT_MS } from '../plan.js';
 import type { AdminWork, Scenario, SimRun, Task } from '../run.js';
@@ -46,7 +46,8 @@ export const CLUSTER: Scenario = {
   isWatched: true,
   drawPlan(random, { faults, stormMs }, seed) {
     const plan = drawPlan(random, faults, stormMs);
-    return fitToApi(plan, randomOf(seed, 'api plan'), faults.includes('pd'));
+    const fitted = fitToApi(plan, randomOf(seed, 'api plan'), faults.includes('pd'));
+    return fitToUnequalDisks(fitted, seed, faults);
   },
   async run(run, { faults }) {
     const { world, plan, cluster, counts } = run;
