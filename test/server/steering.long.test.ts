@@ -3,6 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { MIB } from '../../src/base/limits.js';
 import { Prng } from '../../src/base/prng.js';
+import { EVICTIONS_MAX, NO_STEERING } from '../../src/cluster/rpc/messages/steering.js';
 import { diagnoseCluster } from '../../src/tools/diagnose/checks/cluster-checks.js';
 import { ClusterSurveyor } from '../../src/tools/diagnose/cluster-surveyor.js';
 import { FOUR_REGIONS, type SimulatedCluster, startCluster, timesOf } from '../support/simulated-cluster.js';
@@ -61,6 +62,23 @@ describe('an evicted store', () => {
     expect([world.peer(3), world.leader()]).toEqual([undefined, 4]);
   });
 
+  it('is not proposed as the successor of a leader that is to be removed', async () => {
+    const world = await startCluster({ pdSize: 0, times: TIMES });
+    await world.pass(3_000);
+    const store = world.leader();
+    const [one, other] = [1, 2, 3].filter((id) => id !== store) as [number, number];
+    for (const [evicted, successor] of [
+      [one, other],
+      [other, one],
+    ] as const) {
+      await evict(world, successor, 0);
+      await evict(world, evicted);
+      await world.pass(1_000);
+      const removal = world.settled(world.admin().removePeer({ region: 1, store, wait: 0 }));
+      await expect(removal).rejects.toThrow(`transfer-leader --region 1 --store ${successor}`);
+    }
+  });
+
   it('follows the clocks of the majority, also without PD', async () => {
     const world = await startCluster({ pdSize: 0, times: TIMES });
     await world.pass(3_000);
@@ -76,6 +94,27 @@ describe('an evicted store', () => {
     expect(await notesOf(world)).not.toHaveProperty('leaders-evicted');
     await expect(world.settled(world.admin().steer({ kind: 'pause', durationMs: HOUR_MS }))).rejects.toThrow('no PD');
   });
+});
+
+it('refuses an eviction that would make the record forget an active one, until that one is renewed', async () => {
+  const world = await startCluster({ pdSize: 0, times: TIMES });
+  await world.pass(3_000);
+  await evict(world, 1);
+  // The later entries of removed stores fill the record. They have ended, but a merge drops the oldest entry.
+  const ended = Array.from({ length: EVICTIONS_MAX - 1 }, (_, i) => ({ storeId: 100 + i, value: 0, revision: 2 + i }));
+  const { cluster } = world.nodes.get(1)!;
+  await world.settled(cluster.merge({ ...cluster.record, steering: { ...NO_STEERING, evictions: ended } }));
+  await world.pass(3_000);
+  const evicted = async (): Promise<unknown> =>
+    (await notesOf(world))['leaders-evicted']?.map((text) => text.slice(0, 7));
+  await expect(evict(world, 2)).rejects.toMatchObject({
+    code: 'NOKV_REFUSED',
+    message: expect.stringContaining('would forget that of store 1') as string,
+  });
+  expect(await evicted()).toEqual(['store 1']);
+  await evict(world, 1);
+  await evict(world, 2);
+  expect(await evicted()).toEqual(['store 1', 'store 2']);
 });
 
 it('pauses balancing while PD is down, and refuses bad values', async () => {

@@ -7,6 +7,7 @@ import { hasCode, IoError, NokvError } from '../../base/errors.js';
 import { causeClause } from '../../base/text/one-statement.js';
 import { Poller } from '../../base/time/poll.js';
 import type { RegionStatus } from '../../cluster/rpc/messages/status.js';
+import { activeSteering, evictionLeftMs } from '../../cluster/rpc/messages/steering.js';
 import { settledPath } from '../../engine/files/settled-path.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import { ClusterAdmin } from '../../library/client/admin/cluster-admin.js';
@@ -205,7 +206,11 @@ export async function removeReplica(
   const admin = ClusterAdmin.fromFlags(options);
   const leader = await leaderOf(options);
   if (leader.leaderStore === store) {
-    const next = leader.members.find(({ storeId, role }) => storeId !== store && role === 'voter');
+    const others = leader.members.filter(({ storeId, role }) => storeId !== store && role === 'voter');
+    // The leader refuses a transfer to a store whose leaders are evicted.
+    const { record, wallMs } = await admin.settings();
+    const steering = activeSteering(record.steering, wallMs);
+    const next = others.find(({ storeId }) => evictionLeftMs(steering, storeId) === 0) ?? others[0];
     if (next !== undefined) await admin.transferLeader(options.region, next.storeId);
   }
   const { region, waitMs: wait, signal } = options;

@@ -63,7 +63,10 @@ describe('nokv migrate', () => {
     const status = dataOf(nokv(['migrate', 'status', '-w', workdir, '--addr', first, '--json']));
     expect(status.runtime.membership).toHaveLength(3);
     done('migrate', 'transfer-leader', '--addr', first, '--store', '3');
+    // Store 3 leads, and may hand the leadership only to store 2.
+    done('stores', 'drain', '1', '--leaders', '1h', '--cluster', first);
     done('migrate', 'remove-peer', '--addr', first, '--store', '3', '-w', workdir);
+    done('stores', 'drain', '1', '--leaders', '0', '--cluster', first);
     done('cluster', 'stop', '--home', home);
     const early = nokv(['migrate', 'rollback', '-w', workdir]);
     expect(early.status).toBe(10);

@@ -78,12 +78,12 @@ export class ConfChanges {
 
   /** Handles a `members` command by proposing the first step of the change. */
   request(leader: Peer, call: ChangePeerCall): Reply | Promise<Reply> {
-    const { book, status } = this.#host;
+    const { book, regions, status } = this.#host;
     const { storeId, address } = call;
     if (address !== '' && !book.learn(storeId, address)) {
       return refused('NOKV_INVALID', `Cannot add store ${storeId}: "${address}" is not a valid address`);
     }
-    const planned = peerChangeOf(leader.region, call, book);
+    const planned = peerChangeOf(leader.region, call, book, (id) => regions.fitness.isEvicted(id));
     if (typeof planned === 'string') {
       return refused('NOKV_INVALID', `Cannot change the members: ${planned}`);
     }
@@ -166,13 +166,14 @@ export function peerChangeOf(
   region: RegionMeta,
   call: ChangePeerCall,
   known: KnownStores,
+  isStoreEvicted: (storeId: number) => boolean = () => false,
 ): PlannedChange | string | undefined {
   const { isAdded, storeId } = call;
   const found = peerOn(region, storeId);
   if (isAdded) return found === undefined ? addition(region, call, known) : `store ${storeId} is already a member`;
   if (found === undefined) return `store ${storeId} is not a member`;
   if (call.peerId !== 0 && call.peerId !== found) return `store ${storeId} has a new replica`;
-  if (found === region.peerId) return leaderRemovalRefusal(region, storeId);
+  if (found === region.peerId) return leaderRemovalRefusal(region, storeId, isStoreEvicted);
   if (region.confState.learners.includes(found)) {
     return region.leaving.has(found) ? undefined : learnerRemoval(region, storeId, known);
   }
@@ -223,10 +224,15 @@ const remove = (nodeId: number): ConfChangeSingle => ({ type: CONF_REMOVE_NODE, 
 const peerOn = ({ stores }: RegionMeta, storeId: number): number | undefined =>
   [...stores].find(([, store]) => store === storeId)?.[0];
 
-function leaderRemovalRefusal({ regionId, confState, stores, peerId }: RegionMeta, storeId: number): string {
-  const next = confState.voters.find((id) => id !== peerId);
+function leaderRemovalRefusal(
+  { regionId, confState, stores, peerId }: RegionMeta,
+  storeId: number,
+  isStoreEvicted: (storeId: number) => boolean,
+): string {
+  const others = confState.voters.filter((id) => id !== peerId).map((id) => stores.get(id) ?? 0);
+  const next = others.find((id) => !isStoreEvicted(id)) ?? others[0];
   if (next === undefined) return `store ${storeId} is the only member`;
-  const command = `nokv regions transfer-leader --region ${regionId} --store ${stores.get(next)}`;
+  const command = `nokv regions transfer-leader --region ${regionId} --store ${next}`;
   return `store ${storeId} is the leader; transfer the leadership first: ${command}`;
 }
 
