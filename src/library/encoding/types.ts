@@ -25,14 +25,14 @@ export type PrefixOf<K> = K extends readonly [...infer Head, unknown] ? K | Pref
 
 /** Bounds of a range; any may be left out. */
 export interface Range<K = Uint8Array> {
-  /** Only keys that are greater than or equal to this one. */
-  readonly gte?: Given<K> | undefined;
+  /** Only keys that are greater than or equal to this one. The leading elements of a tuple include all their keys. */
+  readonly gte?: Given<K> | PrefixOf<K> | undefined;
   /** Only keys that are greater than this one. */
   readonly gt?: Given<K> | undefined;
   /** Only keys that are less than or equal to this one. */
   readonly lte?: Given<K> | undefined;
-  /** Only keys that are less than this one. */
-  readonly lt?: Given<K> | undefined;
+  /** Only keys that are less than this one. The leading elements of a tuple exclude all their keys. */
+  readonly lt?: Given<K> | PrefixOf<K> | undefined;
   /** Only keys that start with this prefix. With the encoding `ordered`, an array matches whole leading elements. */
   readonly prefix?: Given<K> | PrefixOf<K> | undefined;
 }

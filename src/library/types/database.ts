@@ -22,7 +22,7 @@ import type { DefineOptions } from '../indexes/types.js';
 import type { LockCalls } from '../locks/types.js';
 import type { HandleCalls, TransactionCalls } from './calls.js';
 import type { DatabaseRow, DatabaseScan, DatabaseSnapshot } from './database-reads.js';
-import type { DeclaredValues, IndexesWhoseNamesBeginWithBy, KeyFrom, KeyOption, OnlyBy } from './declared.js';
+import type { DeclaredValues, IndexesWhoseNamesBeginWithBy, KeyFrom, KeyOption, OnlyKnownNames } from './declared.js';
 import type {
   DefinedCount,
   DefinedMethods,
@@ -181,7 +181,7 @@ export interface DefineCalls<T extends ReadTiming> {
   /**
    * Returns a defined collection, which stores its encodings and can have indexes. The first call creates it. Later
    * calls write nothing, so they also work in a read-only database and with a read-only role. See
-   * docs/guides/indexes.md.
+   * docs/guides/schemas.md.
    *
    * TypeScript infers the type of the rows from `schema`, and from it those of the `key` and the `indexes`. A program
    * without a schema passes `rowType<User>()` instead. Without `key`, the keys have the type `string` unless
@@ -212,7 +212,7 @@ export interface DefineCalls<T extends ReadTiming> {
   >(
     name: NameIf<Encoding, EncodingName | undefined, EncodingNameOrGiveBothKeyAndRowType> &
       NameIf<Schema, StandardSchema, OnlyForTheTypeOfASchema>,
-    options?: Partial<DefineOptions<KE, S, F, X & NoInfer<OnlyBy<X>>>>,
+    options?: Partial<DefineOptions<KE, S, F, X & NoInfer<OnlyKnownNames<X>>>>,
   ): Promise<Declared<S, KE, F, X, T>>;
   define<DK, S>(
     name: NameIf<S, StandardSchema, OnlyForTheTypeOfASchema>,

@@ -1,6 +1,14 @@
 /** The types that `define` infers from its options `key` and `indexes`. This file has only types. */
 
-import type { ArrayPath, FieldPath, FieldValues, IndexOptions, IndexValue, SparseValues } from '../indexes/types.js';
+import type {
+  ArrayFieldNamedInOptionEach,
+  ArrayPath,
+  FieldPath,
+  FieldValues,
+  IndexOptions,
+  IndexValue,
+  SparseValues,
+} from '../indexes/types.js';
 
 type OneOrMore<T> = readonly [T, ...T[]];
 type ValueAt<V, P> = FieldValues<V, [P]>[0];
@@ -30,18 +38,30 @@ export type KeyFrom<V, F, Otherwise> = F extends readonly unknown[]
     ? Exclude<ValueAt<V, F>, null>
     : Otherwise;
 
-/** One index in the option `indexes`: the list of its fields, or its options. */
+/** The options of a declared index whose fields are among `P`. */
+type DeclaredOptions<P> = Omit<IndexOptions<OneOrMore<P>>, 'signal' | 'onProgress'>;
+
+/** One index in the option `indexes`: the list of its fields, or its options. A field with an array needs `each`. */
 export type IndexDeclaration<V> =
-  | OneOrMore<FieldPath<V>>
-  | Omit<IndexOptions<OneOrMore<FieldPath<V> | ArrayPath<V>>>, 'signal' | 'onProgress'>;
+  | OneOrMore<FieldPath<V> | ArrayFieldNamedInOptionEach>
+  | DeclaredOptions<FieldPath<V> | ArrayFieldNamedInOptionEach>
+  | (DeclaredOptions<FieldPath<V> | ArrayPath<V>> & { readonly each: ArrayPath<V> });
 
 /** The option `indexes` for rows of the type `V`. The name of this type explains a refused name in a message. */
 export interface IndexesWhoseNamesBeginWithBy<V> {
   readonly [name: `by${string}`]: IndexDeclaration<V>;
 }
 
-/** Refuses the names in `X` that do not begin with `by`. An inferred type gets no check for excess properties. */
-export type OnlyBy<X> = { readonly [N in Exclude<keyof X, `by${string}`>]: never };
+/**
+ * Refuses the indexes in `X` whose name does not begin with `by`, or that have an unknown option. An inferred type gets
+ * no check for excess properties. The last overload of `define` then gives the message.
+ */
+export type OnlyKnownNames<X> = { readonly [N in Exclude<keyof X, `by${string}`> | WithUnknownOption<X>]: never };
+
+/** The names of the indexes in `X` that have an unknown option. */
+type WithUnknownOption<X> = {
+  [N in keyof X]-?: X[N] extends readonly unknown[] ? never : keyof X[N] extends keyof IndexOptions ? never : N;
+}[keyof X];
 
 /**
  * For each index that `X` declares, the tuple of the values by which it finds rows.

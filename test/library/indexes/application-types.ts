@@ -203,6 +203,7 @@ export async function declared(db: Db, client: ClusterClient, either: Database) 
   typeOf(await bookings.insert(row, { ttlMs: 5 })).is<Booking>(true);
   typeOf(bookings.byRoom.get(['t', 'r', row.start])?.key).is<readonly [string, number] | undefined>(true);
   bookings.page({ prefix: ['t'] });
+  await bookings.clear({ gte: ['a'], lt: ['t'] });
   bookings satisfies DefinedCollection<readonly [string, number], Booking>;
   bookings satisfies IndexedCollection<readonly [string, number], Booking, { byCode: readonly [string] }>;
   typeOf(db.begin().in(bookings).byGuest.get(['a'])?.value).is<Booking | undefined>(true);
@@ -239,6 +240,12 @@ export async function declared(db: Db, client: ClusterClient, either: Database) 
   await db.define('a', { schema: Booking, indexes: { byStart: ['tenant', 'starts'] } });
   // @ts-expect-error IndexesWhoseNamesBeginWithBy
   await db.define('a', { schema: Booking, indexes: { room: ['room'] } });
+  // @ts-expect-error 'uniqe' does not exist
+  await db.define('a', { schema: Booking, indexes: { byCode: { fields: ['code'], uniqe: true } } });
+  // @ts-expect-error ArrayFieldNamedInOptionEach
+  await db.define('a', { schema: Booking, indexes: { byGuest: { fields: ['guests'] } } });
+  // @ts-expect-error Source has 1 element(s) but target requires 2
+  bookings.page({ lte: ['t'] });
   // @ts-expect-error Property 'byRom' does not exist
   typeOf(bookings.byRom);
   // @ts-expect-error Type 'string' is not assignable to type 'number'
