@@ -45,8 +45,8 @@ const titlesOf = (rows: readonly { value: { title: string } }[]) => rows.map(({ 
 
 // The live list shows the new ticket without another query.
 let hasFiled = false;
-for await (const { rows } of tracker.followTag('bug')) {
-  console.log(`The live list of open bugs: ${titlesOf(rows)}`);
+for await (const { rows } of tracker.followOpen()) {
+  console.log(`The live list of open tickets: ${titlesOf(rows)}`);
   if (hasFiled) break;
   await file('Lost mail', 0, 'bug');
   hasFiled = true;
@@ -54,8 +54,9 @@ for await (const { rows } of tracker.followTag('bug')) {
 
 let cursor: string | undefined;
 do {
-  const page = await tracker.openWithTag('bug', cursor);
-  console.log(`A page of open bugs: ${titlesOf(page.rows)}`);
+  const page = await tracker.listOpen(cursor);
+  // The page after a full one may be empty.
+  if (page.rows.length > 0) console.log(`A page of open tickets: ${titlesOf(page.rows)}`);
   cursor = page.cursor;
 } while (cursor !== undefined);
 

@@ -3,62 +3,65 @@
  * cluster.
  */
 
-import { randomUUID, type UUID } from 'node:crypto';
-import { type Database, DuplicateError } from 'nokv';
+import { randomUUID } from 'node:crypto';
+import { type Database, DuplicateError, range } from 'nokv';
 import { z } from 'zod';
 
-const User = z.object({ name: z.string().min(1), email: z.email() });
-const Session = z.object({ user: z.string() });
+const Id = z.uuid().default(() => randomUUID());
+const User = z.object({ id: Id, name: z.string().min(1), email: z.email() });
+const Session = z.object({ token: Id, user: z.uuid() });
 const Draft = z.object({
   title: z.string().trim().min(1),
   tags: z.array(z.string()).max(20).default([]),
   createdAt: z.date().default(() => new Date()),
 });
 const Ticket = Draft.extend({
-  author: z.string(),
+  id: Id,
+  author: z.uuid(),
   status: z.enum(['open', 'closed']).default('open'),
   closedAt: z.date().optional(),
 });
 
-const isOpen = (ticket: z.output<typeof Ticket>) => ticket.status === 'open';
+const NEWEST_OPEN = { where: { status: 'open' }, orderBy: 'createdAt', reverse: true, limit: 3 } as const;
 
 /** A session ends after this time without a request. */
 const SESSION_MS = 30 * 60_000;
 
 export async function openTracker(db: Database) {
-  const users = await db.define('users', { schema: User });
-  const sessions = await db.define('sessions', { schema: Session });
-  const tickets = await db.define<UUID, typeof Ticket>('tickets', { schema: Ticket });
-
-  const byEmail = await users.index('email', {
-    fields: ['email'],
-    unique: true,
-    ignoreCase: ['email'],
+  const users = await db.define('users', {
+    schema: User,
+    key: 'id',
+    indexes: { byEmail: { fields: ['email'], unique: true, ignoreCase: ['email'] } },
   });
-  const byStatus = await tickets.index('status', { fields: ['status'] });
-  const byTag = await tickets.index('tag', { fields: ['tags', 'createdAt'], each: 'tags' });
-  // An open ticket has no `closedAt`, so this index leaves it out, and a purge cannot find it.
-  const byClosedAt = await tickets.index('closedAt', { fields: ['closedAt'], sparse: true });
+  const sessions = await db.define('sessions', { schema: Session, key: 'token' });
+  const tickets = await db.define('tickets', {
+    schema: Ticket,
+    key: 'id',
+    indexes: {
+      byStatus: ['status', 'createdAt'],
+      byTag: { fields: ['tags'], each: 'tags' },
+      // An open ticket has no `closedAt`, so it needs no entry in this index.
+      byClosedAt: { fields: ['closedAt'], sparse: true },
+    },
+  });
 
   return {
     /** Resolves to false if the address is taken. */
     async signUp(user: z.input<typeof User>) {
       try {
-        await users.put(randomUUID(), user);
+        await users.insert(user);
         return true;
       } catch (error) {
-        if (error instanceof DuplicateError && error.details.index === 'email') return false;
+        if (error instanceof DuplicateError && error.details.index === 'byEmail') return false;
         throw error;
       }
     },
 
     /** Starts a session and resolves to its token. A real application must check the user's credentials first. */
     async logIn(email: string) {
-      const user = await byEmail.get([email]);
+      const user = await users.byEmail.get([email]);
       if (user === undefined) throw new Error(`No user has the address ${email}`);
-      const token = randomUUID();
-      await sessions.put(token, { user: user.key }, { ttlMs: SESSION_MS });
-      return token;
+      return (await sessions.insert({ user: user.key }, { ttlMs: SESSION_MS })).token;
     },
 
     /**
@@ -74,32 +77,30 @@ export async function openTracker(db: Database) {
     /** Stores a ticket, provided that its author exists, and resolves to its id. */
     file: (email: string, draft: z.input<typeof Draft>) =>
       db.transaction(async (txn) => {
-        const author = await txn.in(byEmail).get([email]);
+        const author = await txn.in(users).byEmail.get([email]);
         if (author === undefined) throw new Error(`No user has the address ${email}`);
-        const id = randomUUID();
-        txn.in(tickets).put(id, { ...draft, author: author.key });
-        return id;
+        return txn.in(tickets).insert({ ...draft, author: author.key }).id;
       }),
 
-    addTag: (id: UUID, tag: string) =>
+    addTag: (id: string, tag: string) =>
       tickets.modify(id, (ticket) => ({ ...ticket, tags: [...new Set([...ticket.tags, tag])] })),
 
-    close: (id: UUID, closedAt = new Date()) =>
+    close: (id: string, closedAt = new Date()) =>
       tickets.modify(id, (ticket) => ({ ...ticket, status: 'closed', closedAt })),
 
-    /** Returns a page of the open tickets with a tag, newest first. */
-    openWithTag: (tag: string, cursor?: string) =>
-      byTag.find({ prefix: [tag], filter: isOpen, reverse: true, limit: 3, cursor }),
+    /** Returns a page of the open tickets, newest first. */
+    listOpen: (cursor?: string) => tickets.find({ ...NEWEST_OPEN, cursor }),
 
     /** Yields the first of those pages, and then each new state of it. */
-    followTag: (tag: string) => byTag.live({ prefix: [tag], filter: isOpen, reverse: true, limit: 3 }),
+    followOpen: () => tickets.live(NEWEST_OPEN),
 
     /** Counts the tickets in one snapshot. */
     counts: () =>
-      db.view(async (txn) => ({
-        open: await txn.in(byStatus).count({ prefix: ['open'] }),
-        closed: await txn.in(byStatus).count({ prefix: ['closed'] }),
-        bugs: await txn.in(byTag).count({ prefix: ['bug'] }),
+      tickets.view(async (txn) => ({
+        open: await txn.count({ where: { status: 'open' } }),
+        closed: await txn.count({ where: { status: 'closed' } }),
+        // A condition of `where` matches no element of an array, so this count names its index.
+        bugs: await txn.byTag.count({ prefix: ['bug'] }),
       })),
 
     /**
@@ -108,9 +109,9 @@ export async function openTracker(db: Database) {
      */
     async purge(cutoff: Date) {
       for (let hasMore = true; hasMore;) {
-        hasMore = await db.transaction(async (txn) => {
-          const { rows, cursor } = await txn.in(byClosedAt).page({ lt: [cutoff] });
-          for (const { key } of rows) txn.in(tickets).del(key);
+        hasMore = await tickets.transaction(async (txn) => {
+          const { rows, cursor } = await txn.find({ where: { closedAt: range({ lt: cutoff }) } });
+          for (const { key } of rows) txn.del(key);
           return cursor !== undefined;
         });
       }

@@ -36,7 +36,7 @@ const GATEWAY = { ports: [6380], programs: ['redis-cli'] };
 const TUTORIALS: readonly Tutorial[] = [
   { page: 'README.md', ports: [], outputs: 1, programs: [] },
   { page: 'docs/start/embedded.md', ports: [], outputs: 3, programs: [] },
-  { page: 'docs/start/typescript.md', ports: [], outputs: 3, programs: [] },
+  { page: 'docs/start/typescript.md', ports: [], outputs: 4, programs: [] },
   {
     page: 'docs/start/cluster.md',
     ports: [...CLUSTER_PORTS, 6380],
