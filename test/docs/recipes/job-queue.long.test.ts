@@ -11,7 +11,6 @@ import { loadRecipe } from './recipe.js';
 type Handler = (payload: string, job: { id: string; signal: AbortSignal }) => unknown;
 interface Queue {
   jobs: DefinedCollection<string, { attempts: number; runAt: number | null; error?: string }>;
-  byRunAt: unknown;
   enqueue(txn: DatabaseTransaction, payload: string, delayMs?: number): string;
   work(handle: Handler, signal: AbortSignal): Promise<void>;
 }
@@ -55,7 +54,7 @@ function surroundingsOf(form: Form, db: Database, errors: unknown[]) {
 async function programOf(form: Form, db: Database) {
   const errors: unknown[] = [];
   const surroundings = surroundingsOf(form, db, errors);
-  const queue = await loadRecipe<Queue>('job-queue', db, ['jobs', 'byRunAt', 'enqueue', 'work'], surroundings);
+  const queue = await loadRecipe<Queue>('job-queue', db, ['jobs', 'enqueue', 'work'], surroundings);
   const { jobs } = queue;
   return {
     jobs,
@@ -173,7 +172,7 @@ describe.each([
 
       isBroken = false;
       const retry = blocksOf('docs/guides/recipes/job-queue.md').at(-1)!.code;
-      const run = runInThisContext(`async ({ jobs, byRunAt }, Date) => { ${retry} }`) as (
+      const run = runInThisContext(`async ({ jobs }, Date) => { ${retry} }`) as (
         queue: Queue,
         date: object,
       ) => Promise<void>;

@@ -63,7 +63,8 @@ async function serve([db, flags]: Place) {
     await db.close();
     expect(errors).toEqual([]);
   });
-  const ticketOf = (title: string, status = 'open') => ({
+  const ticketOf = (id: string, title: string, status = 'open') => ({
+    id,
     title,
     assignee: 'bo',
     status,
@@ -75,11 +76,11 @@ async function serve([db, flags]: Place) {
     responses,
     /** The recipe clears a stream's heartbeat only after the loop over its list has ended. */
     heartbeats,
-    put: (id: string, title: string, status?: string) => tickets.put(id, ticketOf(title, status)),
+    put: (id: string, title: string, status?: string) => tickets.put(id, ticketOf(id, title, status)),
     /** Writes from another process, if the form has several. */
     async putElsewhere(id: string, title: string): Promise<void> {
-      if (flags === undefined) return tickets.put(id, ticketOf(title));
-      outputOf(await nokvAsync(['put', id, JSON.stringify(ticketOf(title)), '--collection', 'tickets', ...flags]));
+      if (flags === undefined) return tickets.put(id, ticketOf(id, title));
+      outputOf(await nokvAsync(['put', id, JSON.stringify(ticketOf(id, title)), '--collection', 'tickets', ...flags]));
     },
   };
 }

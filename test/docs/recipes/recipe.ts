@@ -3,6 +3,8 @@
 import { runInThisContext } from 'node:vm';
 import { transformSync } from 'esbuild';
 import { NokvError } from '../../../src/base/errors.js';
+import { rowType } from '../../../src/library/indexes/row-type.js';
+import { range } from '../../../src/library/queries/conditions.js';
 import type { Database } from '../../../src/library/types/database.js';
 import { blocksOf } from '../markdown.js';
 
@@ -34,5 +36,5 @@ export function loadRecipe<T>(
     `async (modules, { ${Object.keys(globals).join()} }) => { ${body}; return { ${names.join()} }; }`,
     { filename: `${name}.md` },
   ) as (modules: object, globals: object) => Promise<T>;
-  return run({ nokv: { NokvError, open: () => db }, ...modules }, globals);
+  return run({ nokv: { NokvError, open: () => db, range, rowType }, ...modules }, globals);
 }

@@ -8,7 +8,7 @@ import { loadRecipe } from './recipe.js';
 
 interface Recipe {
   articles: DefinedCollection<string, unknown>;
-  save(id: string, article: { title: string; body: string; createdAt: Date }): Promise<void>;
+  save(article: { id: string; title: string; body: string; createdAt: Date }): Promise<void>;
   search(query: string, cursor?: string): Promise<{ rows: { key: string }[]; cursor?: string }>;
 }
 
@@ -30,7 +30,7 @@ async function programsOf({ db, other }: Form) {
   return {
     pagesOf,
     idsOf: async (query: string) => (await pagesOf(query)).flat(),
-    save: (id: string, body: string, title = '') => writer.save(id, { title, body, createdAt: new Date(++serial) }),
+    save: (id: string, body: string, title = '') => writer.save({ id, title, body, createdAt: new Date(++serial) }),
     del: (id: string) => writer.articles.del(id),
   };
 }
