@@ -1,6 +1,7 @@
+import { formatCountOf } from '../base/text/units.js';
 import { InspectingCommand } from '../cli/command/inspecting-command.js';
 import { clusterFlags } from '../cli/flags/common-flags.js';
-import { clientRemarks, clientsJson, clientTable, programsOf } from '../cli/reports/client-report.js';
+import { clientRemarks, clientsJson, clientTable, isIdleNode, programsOf } from '../cli/reports/client-report.js';
 
 export default class Clients extends InspectingCommand<typeof Clients> {
   static override summary = 'List the clients that are connected to a cluster.';
@@ -19,10 +20,13 @@ export default class Clients extends InspectingCommand<typeof Clients> {
     const { incompleteError } = await import('../library/client/admin/ask-nodes.js');
     const list = await ClusterAdmin.fromFlags(this.flags).clients();
     const programs = programsOf(list);
-    await this.sections([clientTable(programs)]);
-    if (programs.length === 0 && list.gaps.length === 0 && !list.isOwnOnly) await this.text('no client is connected');
+    const shown = programs.filter((program) => !isIdleNode(program));
+    await this.sections([clientTable(shown)]);
+    if (shown.length === 0 && list.gaps.length === 0 && !list.isOwnOnly) await this.text('no client is connected');
     for (const remark of clientRemarks(programs, list)) await this.remark(remark);
     await this.output.flush();
+    const idle = programs.filter(isIdleNode).flatMap(({ connections }) => connections).length;
+    if (idle > 0) this.note(`--json also lists ${formatCountOf(idle, 'idle connection')} of the cluster's own nodes`);
     if (list.isOwnOnly) this.note('Without the role monitor, you see only the connections of your own user to stores');
     if (list.gaps.length > 0) this.failWith(incompleteError('The list', list.gaps));
     return clientsJson(programs, list);

@@ -31,14 +31,28 @@ const transactionsOf = (locks: readonly LockReport[]): number => new Set(locks.m
 const oldestOf = (locks: readonly LockReport[]): number => locks.reduce((most, one) => Math.max(most, one.ageMs), 0);
 
 /**
- * Groups the connections, with the silent programs first. A client chooses its name, so the name alone would let it
- * pass for the program of another user or machine. A connection without a name is a group of its own.
+ * Groups the connections, with the silent programs first and the cluster's own nodes last. A client chooses its name,
+ * so the name alone would let it pass for the program of another user or machine. A connection without a name is a
+ * group of its own.
  */
 export function programsOf({ connections }: ClientList): Program[] {
   const groups = Map.groupBy(connections, (one) => JSON.stringify([one.program || one.id, one.user, hostOf(one)]));
   return [...groups.values()]
     .map(programOf)
-    .sort((a, b) => Number(b.isSilent) - Number(a.isSilent) || a.name.localeCompare(b.name, 'en', { numeric: true }));
+    .sort((a, b) => rankOf(a) - rankOf(b) || a.name.localeCompare(b.name, 'en', { numeric: true }));
+}
+
+const isNode = ({ connections }: Program): boolean => connections.every(({ runsIn }) => runsIn !== '');
+const rankOf = (program: Program): number => (program.isSilent ? 0 : isNode(program) ? 2 : 1);
+
+/**
+ * True for a store or PD member that sends no requests and holds nothing. Nodes keep such connections to each other, and
+ * their number grows with the square of the cluster's size, so the table leaves them out.
+ */
+export function isIdleNode(program: Program): boolean {
+  const isIdle = (one: ListedConnection): boolean =>
+    one.traffic.requests === 0 && one.snapshotAgeMs === 0 && one.watches === 0;
+  return isNode(program) && !program.isSilent && program.commits === 0 && program.connections.every(isIdle);
 }
 
 function programOf(connections: readonly ListedConnection[]): Program {
