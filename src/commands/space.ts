@@ -58,7 +58,11 @@ export default class Space extends InspectingCommand<typeof Space> {
     );
     const { answers, failures } = outcome;
     const sum = summedSpace(answers.map(({ report }) => report));
-    if (answers.length > 0) await this.#print(sum, storesTable(answers));
+    const scope =
+      failures.length === 0
+        ? 'with all replicas'
+        : `on ${answers.length} of ${answers.length + failures.length} stores`;
+    if (answers.length > 0) await this.#print(sum, storesTable(answers), scope);
     const problems = answers.flatMap(({ storeId, report }) => {
       // A running store nearly always has a log with an incomplete end, and files that it is about to add or remove.
       const lasting = report.findings.filter(({ kind }) => kind !== 'tail' && kind !== 'orphan');
@@ -74,9 +78,9 @@ export default class Space extends InspectingCommand<typeof Space> {
     return { ...totals, ...storeReportsOf(outcome) };
   }
 
-  /** `stores` is given for the sum over a cluster. */
-  async #print(report: WorkdirSpace, stores?: Table): Promise<void> {
-    for (const line of totalLines(report, stores !== undefined)) await this.paragraph(line, LABEL_WIDTH);
+  /** `stores` and `scope` are given for the sum over a cluster. */
+  async #print(report: WorkdirSpace, stores?: Table, scope?: string): Promise<void> {
+    for (const line of totalLines(report, scope)) await this.paragraph(line, LABEL_WIDTH);
     await this.text('');
     await this.sections([stores ?? [], categoriesTable(report), collectionsTable(report)]);
     await this.#showActions(report);

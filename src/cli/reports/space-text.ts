@@ -12,9 +12,10 @@ export const LABEL_WIDTH = 'TOTAL ON DISK  '.length;
 
 const orDash = (bytes: number | null): string => (bytes === null ? '-' : formatBytes(bytes));
 
-export function totalLines(space: WorkdirSpace, isCluster: boolean): string[] {
+/** `scope` says what the total of a cluster covers. A workdir has none, and shows its free space instead. */
+export function totalLines(space: WorkdirSpace, scope?: string): string[] {
   const { total_bytes: total, history_bytes: history = 0, history_window_ms: windowMs } = space;
-  const where = isCluster ? ' with all replicas' : `, free ${orDash(space.free_bytes)}`;
+  const where = scope === undefined ? `, free ${orDash(space.free_bytes)}` : ` ${scope}`;
   const first = `TOTAL ON DISK  ${formatBytes(total)} (${total} bytes)${where}`;
   if (windowMs === undefined) return [first];
   return [

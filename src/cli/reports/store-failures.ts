@@ -45,7 +45,10 @@ export function errorOfStores({
     return new NokvError('NOKV_CORRUPTION', `Damage found on ${storesText(corrupt)}`, { hint });
   }
   const first = failures[0]?.error;
-  return first && new NokvError(first.code, `The result lacks ${storesText(failures)}`, { hint: first.hint });
+  if (first === undefined) return undefined;
+  // A partial result has the exit status of the other commands that report on every node, such as `nokv clients`.
+  const code = first.code === 'NOKV_IO' && answers.length > 0 ? 'NOKV_UNHEALTHY' : first.code;
+  return new NokvError(code, `The result lacks ${storesText(failures)}`, { hint: first.hint });
 }
 
 const CORRUPT = ['damage', 'missing'];
