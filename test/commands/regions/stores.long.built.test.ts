@@ -85,6 +85,14 @@ it('evicts leaders and pauses balancing, shows both, and ends them', async () =>
   expect(dataOf(run('stores', '--json'))).toMatchObject({ pause_left_ms: 0, leader_evictions: [] });
 });
 
+it('warns when no store is left to take the leaders', () => {
+  const evict = (storeId: string, duration: string): Run => run('stores', 'drain', storeId, '--leaders', duration);
+  const stores = ['1', '2', '3'];
+  const warnings = stores.map((storeId) => evict(storeId, '1h').stderr.includes('evicted stores go on leading'));
+  expect(warnings).toEqual([false, false, true]);
+  for (const storeId of stores) expect(evict(storeId, '0')).toMatchObject({ status: 0, stderr: '' });
+});
+
 it('changes the log level of running nodes, and returns to their flags', () => {
   const set = (setting: string): Run => run('cluster', 'info', '--set', setting);
   for (const wrong of ['log-level=loud', 'snapshot-rate=1KiB', 'history=1h']) expect(set(wrong).status).toBe(2);

@@ -59,6 +59,14 @@ export async function steer(session: AdminSession, change: SteeringChange): Prom
   return writeRecord(what, before, { ...record, steering: changed(what, before, change) }, session);
 }
 
+/** True if a store that has answered is free to take the leaders of the evicted stores. */
+export function hasUnevictedStore({ record, nodes, wallMs }: ClusterSettings): boolean {
+  const active = activeSteering(record.steering, wallMs);
+  return nodes.some(
+    ({ storeId, problem }) => !isPdStore(storeId) && problem === '' && evictionLeftMs(active, storeId) === 0,
+  );
+}
+
 function checkLimits(what: string, change: SteeringChange): void {
   if ('durationMs' in change) {
     const { durationMs } = change;
