@@ -4,10 +4,11 @@ import { formatDuration } from '../base/text/units.js';
 import { InspectingCommand } from '../cli/command/inspecting-command.js';
 import { clusterFlags, durationFlag, expvarFlag } from '../cli/flags/common-flags.js';
 import { fetchExpvar } from '../cli/io/expvar.js';
-import { groupTable, recordTable } from '../cli/reports/slow-text.js';
+import { coverageNotes, groupTable, recordTable } from '../cli/reports/slow-text.js';
 import { lazyLogin } from '../cluster/config/secret-file.js';
 import { lazyClientTls } from '../cluster/config/tls-files.js';
 import {
+  causesOf,
   collectSlowRequests,
   groupRecords,
   heaviestOfEachCause,
@@ -31,8 +32,8 @@ export default class Slow extends InspectingCommand<typeof Slow> {
     'their times. A record shows the worst of COUNT similar requests. The calls sync, stall and pause are events of the node ' +
     'itself.\n\n' +
     'With --expvar, it lists the slow syncs and the write stalls of an embedded database.\n\n' +
-    'On a cluster with users, the command needs the role monitor, and shows only the keys that the user may read. It warns of ' +
-    'each node whose records are missing. See docs/operations/slow-requests.md.';
+    'On a cluster with users, the command needs the role monitor, and shows only the keys that the user may read. If the ' +
+    'records of a node are missing, it lists the others and exits with status 4. See docs/operations/slow-requests.md.';
   static override examples = [
     '<%= config.bin %> slow --cluster 127.0.0.1:20170 --since 8h',
     '<%= config.bin %> slow --cluster 127.0.0.1:20170 --by client',
@@ -62,7 +63,7 @@ export default class Slow extends InspectingCommand<typeof Slow> {
   override async run(): Promise<SlowResult> {
     const { by, since, limit = this.jsonEnabled() ? Infinity : ROWS_SHOWN } = this.flags;
     const { nodes, records: all } = await this.keepAlive(this.#collect());
-    const causes = heaviestOfEachCause(groupRecords(all, 'cause'), Infinity);
+    const causes = causesOf(all);
     const allGroups = by === undefined ? [] : groupRecords(all, by);
     const groups = heaviestOfEachCause(allGroups, limit);
     const records = heaviestOfEachCause(all, limit).sort((a, b) => a.time_ms - b.time_ms);
@@ -78,7 +79,12 @@ export default class Slow extends InspectingCommand<typeof Slow> {
     await this.output.flush();
     const total = by === undefined ? all.length : allGroups.length;
     if (total > limit) this.note(`This list has ${limit} of ${total} rows. Give --limit for more.`);
-    this.#explainGaps(nodes);
+    for (const note of coverageNotes({ nodes, records: all }, since)) this.note(note);
+    const gaps = nodes.flatMap(({ node, problem }) => (problem === null ? [] : [`${node} is missing: ${problem}`]));
+    if (gaps.length > 0) {
+      const { incompleteError } = await import('../library/client/admin/ask-nodes.js');
+      this.failWith(incompleteError('The list', gaps));
+    }
     return by === undefined ? { nodes, causes, records } : { nodes, causes, groups };
   }
 
@@ -91,17 +97,5 @@ export default class Slow extends InspectingCommand<typeof Slow> {
     const stats = await fetchExpvar(expvar, lazyClientTls(this.flags), lazyLogin(this.flags));
     if ('raft' in stats) this.caution('this is a node of a cluster. Give --cluster to see its requests');
     return slowRequestsIn(stats, since, Date.now());
-  }
-
-  #explainGaps(nodes: SlowReport['nodes']): void {
-    const { since } = this.flags;
-    if (since > KEPT_MS) this.note(`Records are kept for ${formatDuration(KEPT_MS)}.`);
-    const young = nodes.flatMap(({ node, uptime_ms: ms }) =>
-      ms !== null && ms < Math.min(since, KEPT_MS) ? [`${node} ${formatDuration(ms)} ago`] : [],
-    );
-    if (young.length > 0) this.note(`Records begin with the last start: ${young.join(', ')}.`);
-    for (const { node, problem } of nodes) {
-      if (problem !== null) this.caution(`${node} has no records here: ${problem}`);
-    }
   }
 }

@@ -49,8 +49,9 @@ export interface SlowRecord extends SlowEvent {
   readonly last_ms: number;
 }
 
+/** The name `(secret)` has its own parentheses. */
 export const callerText = ({ user, client }: SlowCaller): string | undefined =>
-  user === undefined ? client : `${client} (${user})`;
+  user === undefined ? client : `${client} ${user.startsWith('(') ? user : `(${user})`}`;
 
 /** Stands for a key that the user may not read. */
 export const HIDDEN_KEY = '(hidden)';

@@ -1,14 +1,17 @@
-/** The tables of `nokv slow`. */
+/** The tables and notes of `nokv slow`. */
 
+import { KEPT_MS } from '../../base/slow/slow-log.js';
 import { callerText, HIDDEN_KEY } from '../../base/slow/slow-record.js';
 import { formatTime } from '../../base/text/time-text.js';
-import { formatBytes, formatCount, formatDuration } from '../../base/text/units.js';
-import type { Grouping, ShownRecord, SlowGroup } from '../../tools/diagnose/slow-report.js';
+import { formatBytes, formatCount, formatCountOf, formatDuration } from '../../base/text/units.js';
+import type { Grouping, ShownRecord, SlowGroup, SlowReport } from '../../tools/diagnose/slow-report.js';
 import { right, shortened, type Table } from '../format/table.js';
 
 const KEY_WIDTH = 32;
 /** A wait below this share of a request's duration appears only in the JSON output. */
 const WAIT_SHARE_MIN = 0.1;
+/** If more nodes have restarted, the note names only the latest one. */
+const STARTS_NAMED_MAX = 3;
 
 export function groupTable(groups: readonly SlowGroup[], by: Grouping): Table {
   return {
@@ -24,8 +27,8 @@ export function groupTable(groups: readonly SlowGroup[], by: Grouping): Table {
   };
 }
 
-function originText({ cause, node, culprit }: SlowGroup): string {
-  if (culprit === null) return `on ${node}`;
+function originText({ name, cause, node, culprit }: SlowGroup): string {
+  if (culprit === null || (cause === 'size' && culprit === name)) return `on ${node}`;
   return `on ${node}, ${cause === 'lock' ? 'held by' : 'from'} ${culprit}`;
 }
 
@@ -44,6 +47,30 @@ export function recordTable(records: readonly ShownRecord[]): Table {
       waitsText(record),
     ]),
   };
+}
+
+/** Returns the notes that say where the records cover less or more than the last `sinceMs`. */
+export function coverageNotes({ nodes, records }: SlowReport, sinceMs: number): string[] {
+  const notes = sinceMs > KEPT_MS ? [`Records are kept for ${formatDuration(KEPT_MS)}.`] : [];
+  const young = nodes.flatMap(({ node, uptime_ms: ms }) =>
+    ms !== null && ms < Math.min(sinceMs, KEPT_MS) ? [{ node, ms }] : [],
+  );
+  if (young.length > 0) notes.push(`Records begin with the last start: ${startsText(young)}.`);
+  const earlier = records.filter((record) => record.has_earlier_requests === true).length;
+  if (earlier > 0) {
+    notes.push(
+      `The figures of ${formatCountOf(earlier, 'record')} include requests from up to ten minutes before --since.`,
+    );
+  }
+  return notes;
+}
+
+function startsText(starts: readonly { readonly node: string; readonly ms: number }[]): string {
+  if (starts.length <= STARTS_NAMED_MAX) {
+    return starts.map(({ node, ms }) => `${node} ${formatDuration(ms)} ago`).join(', ');
+  }
+  const latest = starts.reduce((a, b) => (b.ms < a.ms ? b : a));
+  return `${startsText([latest])}, and ${starts.length - 1} other nodes before that`;
 }
 
 function waitsText({ waits, duration_ms: tookMs, holder, error }: ShownRecord): string {

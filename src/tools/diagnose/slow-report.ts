@@ -15,6 +15,8 @@ import { fetchSummary, nodesOf } from './node-summaries.js';
 export interface ShownRecord extends Omit<SlowRecord, 'family'> {
   readonly node: string;
   readonly prefix?: string | undefined;
+  /** Set if the record begins before the requested time, so that its totals and its worst request may be older. */
+  readonly has_earlier_requests?: true;
 }
 
 export interface SlowNode {
@@ -33,8 +35,9 @@ export interface SlowReport {
 /** @throws (rejects) as `ClusterSurveyor.survey` */
 export async function collectSlowRequests(surveyor: ClusterSurveyor, sinceMs: number): Promise<SlowReport> {
   const survey = await surveyor.survey();
+  const sorted = nodesOf(survey).sort((a, b) => a.storeId - b.storeId);
   const reports = await Promise.all(
-    nodesOf(survey).map(async ({ storeId, address, isUp }): Promise<SlowReport> => {
+    sorted.map(async ({ storeId, address, isUp }): Promise<SlowReport> => {
       const node = nodeNameOf(storeId);
       const view = isUp ? await fetchView(surveyor.admin, address) : 'it does not answer';
       return typeof view === 'string' ? missing(node, view) : reportOf(node, view, sinceMs);
@@ -73,7 +76,9 @@ function missing(node: string, problem: string): SlowReport {
 function reportOf(node: string, { nowMs, uptimeMs, records }: SlowView, sinceMs: number): SlowReport {
   const shown = records
     .filter((record) => record.last_ms >= nowMs - sinceMs)
-    .map(({ key, family: _, ...record }): ShownRecord => {
+    .map(({ key, family: _, ...kept }): ShownRecord => {
+      const hasEarlier = kept.count > 1 && kept.first_ms < nowMs - sinceMs;
+      const record = hasEarlier ? { ...kept, has_earlier_requests: true as const } : kept;
       if (key === undefined) return { node, ...record };
       const bytes = Buffer.from(key, 'hex');
       return { node, ...record, key: keyText(bytes), prefix: keyText(prefixOf(bytes)) || undefined };
@@ -132,6 +137,12 @@ export function groupRecords(records: readonly ShownRecord[], by: Grouping): Slo
       culprit: culpritOf(top as ShownRecord) ?? null,
     };
   });
+}
+
+/** Returns the totals of each cause, longest first. `size` leads, because large requests cause the other waits. */
+export function causesOf(records: readonly ShownRecord[]): SlowGroup[] {
+  const rankOf = ({ cause }: SlowGroup): number => Number(cause === 'size');
+  return groupRecords(records, 'cause').sort((a, b) => rankOf(b) - rankOf(a) || b.total_ms - a.total_ms);
 }
 
 const culpritOf = (record: ShownRecord): string | undefined =>

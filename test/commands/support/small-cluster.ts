@@ -18,6 +18,8 @@ export interface SmallCluster {
   storeLog(): string;
   /** Sends a signal to both processes. */
   signal(name: NodeJS.Signals): void;
+  /** Kills the PD member, and resolves when its process has ended. */
+  readonly killPd: () => Promise<void>;
 }
 
 interface Ready {
@@ -57,5 +59,9 @@ export async function startSmallCluster(readRate?: number, variables: Variables 
   const signal = (name: NodeJS.Signals): void => {
     for (const { child } of servers) child.kill(name);
   };
-  return { address: addr ?? '', storeMetrics: url, pdMetrics: pd.http ?? '', storeLog, signal };
+  const killPd = async (): Promise<void> => {
+    servers[0]?.child.kill('SIGKILL');
+    await servers[0]?.ended;
+  };
+  return { address: addr ?? '', storeMetrics: url, pdMetrics: pd.http ?? '', storeLog, signal, killPd };
 }
