@@ -46,8 +46,8 @@ const isNode = ({ connections }: Program): boolean => connections.every(({ runsI
 const rankOf = (program: Program): number => (program.isSilent ? 0 : isNode(program) ? 2 : 1);
 
 /**
- * True for a store or PD member that sends no requests and holds nothing. Nodes keep such connections to each other, and
- * their number grows with the square of the cluster's size, so the table leaves them out.
+ * True for a store or PD member that sends no requests and holds nothing. Nodes keep such connections to each other,
+ * and their number grows with the square of the cluster's size, so the table leaves them out.
  */
 export function isIdleNode(program: Program): boolean {
   const isIdle = (one: ListedConnection): boolean =>
