@@ -134,7 +134,7 @@ export class OperatorController {
     const plan = schedule(
       snapshotOf(registry, drained, nowMs, this.#routesOfRound(), steering),
       // Balancing waits until all regions have reported. Before that, a full store could look empty.
-      { ...options, isBalancing: options.isBalancing && registry.isComplete && !isPaused },
+      { ...options, isBalancing: options.isBalancing && registry.isComplete, isPaused },
       [...this.#running.values()].map(({ operator }) => operator),
       new Set(this.#cooldowns.keys()),
     );

@@ -1,4 +1,5 @@
 import { NokvError } from '../../base/errors.js';
+import { formatCountOf } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { homeFlag } from '../../cli/flags/cluster-flags.js';
 import { toggle } from '../../cli/flags/flag-builders.js';
@@ -39,7 +40,12 @@ export default class ClusterDown extends InspectingCommand<typeof ClusterDown> {
       );
       this.note('the same file starts them again if all workdirs are kept; for a new cluster, move them aside first');
     }
-    await this.text(`deleted ${kept.length > 0 ? 'the cluster in ' : ''}${cluster.home}`);
+    const deleted = `deleted ${kept.length > 0 ? 'the cluster in ' : ''}${cluster.home}`;
+    await this.text(
+      workdirs.length > 0
+        ? `stopped the cluster in ${cluster.home}, and kept ${formatCountOf(workdirs.length, 'workdir')}`
+        : deleted,
+    );
     return { deleted: cluster.home };
   }
 }

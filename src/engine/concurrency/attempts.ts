@@ -136,8 +136,7 @@ export async function runAttempts<T, C, X extends Attempted<C>>(
         if (!mustRestart(transaction, retries)) {
           // A conflict of some other transaction that `fn` ran is an ordinary error of `fn`, and is not retried.
           if (!transaction.hasFailedWith(error)) throw error;
-          // An `insert` of an existing key would fail again, so its conflict is not retryable.
-          if (!(error instanceof ConflictError && error.retryable) || attempt === retries) throw atCaller(error);
+          if (!isRetried(error, transaction.layer) || attempt === retries) throw atCaller(error);
           assert(error.outcome === 'none', 'attempts: a commit in doubt is not repeated');
         }
       }
@@ -159,6 +158,13 @@ export async function runAttempts<T, C, X extends Attempted<C>>(
     ticket.leave();
   }
 }
+
+/**
+ * An `insert` of an existing key would fail again. The other conditions of a commit are the library's own, such as that
+ * on the recorded encodings, and the next attempt reads their rows again.
+ */
+const isRetried = (error: unknown, layer: TransactionLayer | undefined): error is ConflictError =>
+  error instanceof ConflictError && (error.retryable || layer?.hasFailedWith(error) !== true);
 
 const mustRestart = ({ layer, refusal }: Pick<Attempted<unknown>, 'layer' | 'refusal'>, retries: number): boolean =>
   retries > 0 && layer?.isTooEarly === true && refusal === undefined;

@@ -171,7 +171,7 @@ describe('pages', () => {
   it('deliver the first match before the search ends, and stop when the page cancels', async () => {
     const { ui } = await withOrders(20_000);
     const cancel = new AbortController();
-    const query = queryOf(['orders'], { text: '17', where: ['rest=2'] });
+    const query = queryOf(['orders'], { text: '17', where: ['rest!=0', 'rest!=1'] });
     let first: RowsEvent | undefined;
     for await (const event of ui.lines<RowsEvent>('rows', { query, anchor: FIRST, limit: 50 }, cancel.signal)) {
       if ((first = event).rows?.length) break;

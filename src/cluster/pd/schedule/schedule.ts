@@ -34,6 +34,7 @@ export function schedule(
   if (options.isBalancing) {
     plan.reserveForRepairs();
     relieveDisks(plan);
+    if (options.isPaused === true) return plan;
     mergeSmallRegions(plan);
     balanceSizes(plan);
     balanceLeaders(plan);

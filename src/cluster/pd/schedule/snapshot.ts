@@ -103,6 +103,8 @@ export interface ScheduleOptions {
   readonly deadMs: number;
   /** If false, PD only repairs, drains and separates hosts. It neither balances nor merges. */
   readonly isBalancing: boolean;
+  /** True while an administrator has paused balancing. A disk may fill meanwhile, so PD still relieves it. */
+  readonly isPaused?: boolean;
   /** Small adjacent regions are merged once their ranges have been unchanged for this long. */
   readonly mergeMs: number;
   /** The largest combined size of two regions that are merged. */

@@ -232,6 +232,10 @@ export class Scope implements TransactionLayer {
     return andThen(this.#tail, () => this.#mustNotHaveFailed());
   }
 
+  hasFailedWith(error: unknown): boolean {
+    return this.#failure !== undefined && this.#failure.error === error;
+  }
+
   #mustNotHaveFailed(): void {
     if (this.#failure === undefined) return;
     // An embedded write has thrown its error already, with the stack of that write.

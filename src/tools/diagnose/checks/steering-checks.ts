@@ -27,8 +27,8 @@ export function steeringFindings({ steering, liveSettings }: ClusterSurvey, clus
       summary: 'An administrator has paused balancing.',
       evidence: pauseLeftMs === 0 ? [] : [`for another ${formatDuration(pauseLeftMs)}`],
       advice:
-        'PD still replaces lost replicas and empties drained stores. It merges no regions, and moves no replicas off a store ' +
-        'that is running out of space. Wait, or end the pause.',
+        'PD still replaces lost replicas, empties drained stores, and moves replicas off a store that is running out of ' +
+        'space. It merges no regions. Wait, or end the pause.',
       commands: [`nokv pd operators --pause 0 --cluster ${cluster}`],
     },
     {

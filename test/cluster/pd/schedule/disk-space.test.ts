@@ -34,6 +34,7 @@ class Model {
   regions: RegionInfo[] = [];
   refused: readonly Refusal[] = [];
   nowMs = 0;
+  options = DEFAULT_SCHEDULE;
   /** The bytes on disk for each byte of a region, and the time that a removed replica stays there. */
   compression = 1;
   reclaimMs = RECLAIM_MS / 2;
@@ -108,7 +109,7 @@ class Model {
           : undefined;
         return { storeId, host, freeBytes, disk, silentMs: 0, isReporting: true, isDrained: false };
       });
-      const plan = schedule({ stores, regions: this.regions }, DEFAULT_SCHEDULE);
+      const plan = schedule({ stores, regions: this.regions }, this.options);
       this.refused = plan.refused;
       for (const operator of plan.operators) this.#apply(operator);
       moves.push(...plan.operators.filter(({ kind }) => kind === 'move'));
@@ -150,6 +151,15 @@ describe('balancing by space', () => {
     // The balancer takes over once the smaller capacity has lasted.
     model.run(2 * MEMORY_MS);
     expect(model.counts[0]).toBeLessThan(20);
+  });
+
+  it('relieves a filled disk during a pause, and moves nothing else', () => {
+    const model = new Model([20, 20, 20, 20, 80]).spread(80);
+    model.options = { ...DEFAULT_SCHEDULE, isPaused: true };
+    expect(model.run(MEMORY_MS)).toEqual([]);
+    model.leaveFree(1, 100 * MIB);
+    const reasons = model.run(2 * MEMORY_MS).map(({ reason }) => reason);
+    expect(new Set(reasons)).toEqual(new Set(['store 1 is running out of disk space']));
   });
 
   it('moves a replica that has fallen behind on the full disk, but not while another one is missing', () => {

@@ -50,6 +50,7 @@ describe('the transfer of a snapshot', () => {
       ...{ env, transport, options: { times: { tickMs: 100 } } },
       db: { db: { workdir: '/' }, hasRoomToSpare: true, beginExport: () => Promise.resolve(rows) },
       regions: {
+        cluster: { record: {} },
         floor: { isAbove: () => false, unrecordedBy: () => FLOOR },
         gcSafePointOf: () => 0,
         logShare: { sizeOf: () => 0, catchUpBytesMax: 1 },
