@@ -26,7 +26,7 @@ import { isRedisView, openAppView, openRowCodec, PLAIN_VIEW } from '../tools/dec
 import { namesNothing, withEncodings } from '../tools/decoded-rows/recorded-encodings.js';
 import { isWholeFamily, withCollections } from '../tools/export/export-collections.js';
 import { createExportFile } from '../tools/export/export-file.js';
-import { firstLineOf, StoredVersions } from '../tools/export/export-versions.js';
+import { firstLineOf, LAST_LINE, StoredVersions } from '../tools/export/export-versions.js';
 import { type ExportSource, openSnapshot } from '../tools/export/open-snapshot.js';
 import { CSV_NAME } from '../tools/json-lines/import-format.js';
 import { encodeRow } from '../tools/json-lines/row-line.js';
@@ -316,6 +316,7 @@ export default class Export extends BaseCommand<typeof Export> {
     const copy = async (update: (rows: number) => void): Promise<number | undefined> => {
       const limiter = rateLimiterOf(flags['rate-limit']);
       let rows = 0;
+      let hasVersions = this.#firstLine !== undefined;
       if (this.#firstLine !== undefined && !(await print(this.#firstLine))) return undefined;
       for await (const page of pages) {
         await limiter.take(
@@ -324,6 +325,7 @@ export default class Export extends BaseCommand<typeof Export> {
         );
         update(rows);
         const stated = await this.#versions?.linesIn(page);
+        hasVersions ||= stated !== undefined && stated.size > 0;
         for (const row of page) {
           const before = stated?.get(row);
           if (before !== undefined && !(await print(before))) return undefined;
@@ -331,7 +333,7 @@ export default class Export extends BaseCommand<typeof Export> {
         }
         rows += page.length;
       }
-      return rows;
+      return hasVersions && !(await print(LAST_LINE)) ? undefined : rows;
     };
     // The next page may take long, and the partial file must be removed before the supervisor ends the process.
     return this.withProgress({ label: 'Exporting', format: rowsText, isQuiet }, (update) =>

@@ -68,7 +68,8 @@ export default class SstExport extends BaseCommand<typeof SstExport> {
     const { name } = flags;
     const range = rangeOfFlags({ ...flags, limit: undefined });
     await refuseInvertedRange(range);
-    const { checkTableExport } = await import('../../tools/sst/check-table-export.js');
+    const { checkExportedVersion, checkTableExport } = await import('../../tools/sst/check-table-export.js');
+    checkExportedVersion(db, range);
     await runSliced(checkTableExport(db, range), { nextTurn: () => setImmediate() }, { signal });
     let entries = 0;
     const detail = (): string => formatCountOf(entries, 'entry', 'entries');

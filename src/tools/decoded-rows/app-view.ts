@@ -9,6 +9,7 @@ import type { StoredRow } from '../../engine/read/row.js';
 import type { RowRange } from '../../engine/requests.js';
 import type { EncodingRecord } from '../../library/encoding/encoding-record.js';
 import type { EncodingName } from '../../library/encoding/encoding.js';
+import type { Upgrading } from '../../library/indexes/format/definition.js';
 import type { JsonParts, PrintedRow } from '../json-lines/row-line.js';
 import type { RowSnapshot, RowStore } from '../row-store/row-store.js';
 
@@ -31,7 +32,7 @@ export interface ViewFlags extends EncodingFlags {
   /** The version of the rows of a defined collection. `withDefinition` sets it. */
   readonly rowVersion?: number;
   /** The position of an unfinished upgrade. `withDefinition` sets it. */
-  readonly upgrading?: object | undefined;
+  readonly upgrading?: Upgrading | undefined;
   /** True if the user states that a collection is plain if its definition is denied. */
   readonly 'assume-plain'?: boolean | undefined;
   /** The recorded encodings of plain rows, if there are any. `withEncodings` sets it. */

@@ -5,10 +5,18 @@ import type { StoredRow } from '../../engine/read/row.js';
 import { isCollectionKey } from '../../library/encoding/collection-prefix.js';
 import { definitionKeyOf, isInternalName } from '../../library/indexes/format/layout.js';
 import { unfinishedUpgrade } from '../../library/indexes/format/row-version.js';
+import {
+  copiedVersionKeyOf,
+  decodeCopiedVersion,
+  type RowsVersion,
+} from '../../library/indexes/tools/copied-version.js';
 import type { ViewFlags } from '../decoded-rows/app-view.js';
 import { formatPath, prefixOfPath } from '../decoded-rows/collections.js';
 import { type DefinitionSource, readDefinition, versionedDefinitionOf } from '../decoded-rows/definitions.js';
-import { encodeVersionLine } from '../json-lines/version-line.js';
+import { encodeVersionLine, END_OF_VERSIONS } from '../json-lines/version-line.js';
+
+/** The line after the rows of an export that has stated a version. */
+export const LAST_LINE = encodeVersionLine(END_OF_VERSIONS);
 
 /**
  * Returns the first line of an export with `--collection`, if it needs one. `flags` come from `withDefinition`.
@@ -38,12 +46,18 @@ export class StoredVersions {
     for (const row of page) {
       const collection = this.#enter(row.key);
       if (collection === undefined) continue;
-      const bytes = await readDefinition(this.#source, definitionKeyOf(prefixOfPath(collection)));
-      const { version, upgrading } = versionedDefinitionOf(bytes) ?? {};
-      if (version === undefined) continue;
-      lines.set(row, encodeVersionLine({ collection, row_version: version, upgrading: upgrading && true }));
+      const { version = 1, upgrading } = (await this.#versionOf(prefixOfPath(collection))) ?? {};
+      if (version > 1) lines.set(row, encodeVersionLine({ collection, row_version: version, upgrading }));
     }
     return lines;
+  }
+
+  /** The rows of an unfinished import have no definition yet, but a record of their version. */
+  async #versionOf(prefix: Uint8Array): Promise<RowsVersion | undefined> {
+    const bytes = await readDefinition(this.#source, definitionKeyOf(prefix));
+    if (bytes !== undefined) return versionedDefinitionOf(bytes);
+    const record = await readDefinition(this.#source, copiedVersionKeyOf(prefix));
+    return record === 'denied' ? undefined : decodeCopiedVersion(record);
   }
 
   /** Returns the path of a defined collection if this is the first of its keys. */

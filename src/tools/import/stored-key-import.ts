@@ -6,7 +6,8 @@
  *   source are skipped. Both sides must have the same version (source-versions.ts).
  * - Otherwise all keys are copied, and the definition is held back until every batch has succeeded. It is stored with
  *   its indexes marked for a rebuild. The mark is removed once a check has passed, because the source may be partial,
- *   salvaged or edited.
+ *   salvaged or edited. For the same reason, it is not stored if a row contradicts its key.
+ * - Until then, the target records the version of the copied rows (copied-version.ts), and takes no other version.
  * - A definition is not stored beside the target's plain rows of that name, because neither `collection` nor `define`
  *   could open them. A source that has such stray rows itself is copied as it is, because it may be the only copy of
  *   the collection.
@@ -29,14 +30,25 @@ import {
   withStaleIndexes,
   withUnhealthyRebuilds,
 } from '../../library/indexes/format/definition.js';
+import { indexedValue } from '../../library/indexes/format/entries.js';
 import { internalPrefixOf } from '../../library/indexes/format/layout.js';
+import type { ByteTransaction } from '../../library/indexes/host.js';
 import { check } from '../../library/indexes/maintenance/check.js';
-import { hasRows } from '../../library/indexes/maintenance/steps.js';
+import { hasRows, stepsOf } from '../../library/indexes/maintenance/steps.js';
+import {
+  copiedVersionKeyOf,
+  decodeCopiedVersion,
+  encodeCopiedVersion,
+  isCopiedVersion,
+  isSameState,
+  type RowsVersion,
+  shownVersion,
+} from '../../library/indexes/tools/copied-version.js';
 import { keysAt, storedDefinitions } from '../../library/indexes/tools/stored-definitions.js';
 import { type StoredChange, StoredWriter } from '../../library/indexes/tools/stored-writer.js';
 import { classifyKey, type DefinedKey, markCollection, type MarkedIndexes } from '../../library/indexes/tools/tools.js';
-import { fixedExpiry } from '../../library/indexes/write/writes.js';
 import { formatPath } from '../decoded-rows/collections.js';
+import { definitionChanged } from '../decoded-rows/definitions.js';
 import { fieldBytes, type ParsedRow } from '../json-lines/row-line.js';
 import { SourceDefinitions } from './source-definitions.js';
 import { SourceVersions } from './source-versions.js';
@@ -63,6 +75,8 @@ export interface DefinedLine extends StoredChange {
   readonly line: number;
   readonly part: DefinedKey;
   readonly row: ParsedRow;
+  /** The version that the source or the user states for this line. */
+  readonly stated: RowsVersion | undefined;
 }
 
 interface Collection {
@@ -72,6 +86,8 @@ interface Collection {
   readonly target: Definition | undefined;
   readonly writer: StoredWriter<DefinedLine>;
   source?: Definition;
+  /** The version that the target has recorded for the copied rows. */
+  copied: RowsVersion | undefined;
 }
 
 export class DefinedImport {
@@ -83,7 +99,7 @@ export class DefinedImport {
    */
   isBehind = false;
   /** The first pass over the source adds its lines here. */
-  readonly definitions = new SourceDefinitions();
+  readonly definitions: SourceDefinitions;
   /** The import adds its lines here before it passes them to `lineOf`. */
   readonly versions: SourceVersions;
   readonly #options: DefinedImportOptions;
@@ -98,12 +114,13 @@ export class DefinedImport {
 
   constructor(options: DefinedImportOptions) {
     this.#options = options;
+    this.definitions = new SourceDefinitions(options.source, options.rowVersion);
     this.versions = new SourceVersions(options.source, options.rowVersion);
   }
 
   /** Call it after a first pass that has written nothing. @throws (rejects) NokvError NOKV_INVALID */
   async checkAhead(): Promise<void> {
-    const { lacking } = this.definitions;
+    const lacking = this.definitions.lacking.map(({ path }) => path);
     if (lacking.length === 0 || this.#mayLackDefinitions) return;
     const found = await storedDefinitions(await this.#openPlace(), lacking);
     const paths = lacking.filter((_, i) => found[i] === undefined);
@@ -119,7 +136,17 @@ export class DefinedImport {
       return undefined;
     }
     const part = classifyKey(key);
-    if (part !== undefined) return { key, value: fieldBytes(row.value), expiresAt, line, part, row };
+    if (part !== undefined) {
+      return {
+        key,
+        value: fieldBytes(row.value),
+        expiresAt,
+        line,
+        part,
+        row,
+        stated: this.versions.versionAt(part.path),
+      };
+    }
     const split = splitCollectionKey(key);
     if (split === undefined) return undefined;
     this.#plainPrefix = Buffer.from(key.subarray(0, key.length - split.key.length));
@@ -137,11 +164,13 @@ export class DefinedImport {
       const collection = await this.#collectionOf(line, true);
       const { kind } = line.part;
       const { path, target } = collection;
-      if (kind === 'row' && target !== undefined) this.versions.mustFit(path, target, line.line);
+      if (kind === 'row' && target !== undefined) this.versions.mustFit(path, line.stated, target, line.line);
       if (kind === 'definition') {
         this.#hold(collection, line);
       } else if (collection.target === undefined) {
-        copied.push(line.row);
+        await this.#admit(collection, line);
+        // An export repeats the record of its source in a version line.
+        if (!isCopiedVersion(line.part)) copied.push(line.row);
       } else if (kind === 'row' && this.#isDecodable(collection, line)) {
         if (!layered.has(collection)) layered.set(collection, []);
         layered.get(collection)?.push(line);
@@ -166,9 +195,12 @@ export class DefinedImport {
   async finish(): Promise<void> {
     const withheld: string[] = [];
     const lacking: (readonly string[])[] = [];
+    let refusal: NokvError | undefined;
     for (const collection of this.#collections.values()) {
       await collection.writer.finish();
+      const misplaced = collection.target === undefined ? await this.#findMisplacedRows(collection) : undefined;
       if (collection.target !== undefined) this.#noteDifferences(collection, collection.target);
+      else if (misplaced !== undefined) refusal ??= misplaced;
       else if (!(await this.#publish(collection))) withheld.push(formatPath(collection.path));
       const { keys, path, source } = collection;
       const stored = await keys.readableDefinition(keys.host.store);
@@ -176,6 +208,7 @@ export class DefinedImport {
       const stale = (stored?.indexes ?? []).filter(({ state }) => state === 'stale').map(({ name }) => name);
       if (stale.length > 0) this.#options.onMarked({ path, indexes: stale });
     }
+    if (refusal !== undefined) throw refusal;
     if (lacking.length > 0 && !this.#mayLackDefinitions) {
       throw this.#cutOff(lacking, 'The lines are imported, but no program can read those rows yet');
     }
@@ -220,8 +253,9 @@ export class DefinedImport {
   }
 
   /**
-   * With `isClaiming`, a collection without a definition gets its first key in the transaction that has found none.
-   * From then on `define` refuses the collection, so no program can create an index that the copied rows would bypass.
+   * With `isClaiming`, a collection without a definition gets the record of its version in the transaction that has
+   * found none. From then on `define` refuses the collection, so no program can create an index that the copied
+   * rows would bypass.
    */
   async #collectionOf(line: DefinedLine, isClaiming: boolean): Promise<Collection> {
     const { path, kind } = line.part;
@@ -230,6 +264,7 @@ export class DefinedImport {
     if (known !== undefined) return known;
     const place = await this.#openPlace();
     const bare = keysAt(place, path);
+    const version = isClaiming && kind !== 'definition' ? (line.stated ?? {}) : undefined;
     const target = await bare.transaction(async (transaction) => {
       const found = await bare.readableDefinition(transaction);
       if (found !== undefined || !isClaiming) return found;
@@ -241,7 +276,7 @@ export class DefinedImport {
       ) {
         throw this.#refusal(line.line, path, 'is defined in the source, but plain in the target');
       }
-      if (kind !== 'definition') transaction.put(line.key, line.value, fixedExpiry(line.expiresAt));
+      if (version !== undefined) await this.#recordVersion(transaction, bare, path, version);
       return found;
     });
     const keys = keysAt(place, path, target);
@@ -251,9 +286,88 @@ export class DefinedImport {
       },
       onBypass: () => this.#options.onMarked({ path, indexes: target?.indexes.map(({ name }) => name) ?? [] }),
     });
-    const collection = { path, keys, target, writer };
+    const collection = { path, keys, target, writer, copied: version };
     this.#collections.set(id, collection);
     return collection;
+  }
+
+  /** Refuses a line to copy if its version is not that of the other copied rows. */
+  async #admit(collection: Collection, { stated = {} }: DefinedLine): Promise<void> {
+    const { keys, path, copied } = collection;
+    if (copied !== undefined && isSameState(copied, stated)) return;
+    await keys.transaction(async (transaction) => {
+      if ((await keys.readableDefinition(transaction)) !== undefined) {
+        throw definitionChanged({ collection: [...path] });
+      }
+      await this.#recordVersion(transaction, keys, path, stated);
+    });
+    collection.copied = stated;
+  }
+
+  /** Records the version of the rows that the import is about to copy into a collection without a definition. */
+  async #recordVersion(
+    transaction: ByteTransaction,
+    keys: CollectionKeys,
+    path: readonly string[],
+    version: RowsVersion,
+  ): Promise<void> {
+    const key = copiedVersionKeyOf(keys.plainPrefix);
+    const recorded = decodeCopiedVersion(await transaction.get(key));
+    if (recorded !== undefined) {
+      if (!isSameState(recorded, version)) throw this.#otherVersion(path, version, recorded);
+    } else if (!isSameState({}, version) && (await hasRows(transaction, keys.format.prefix))) {
+      throw this.#otherVersion(path, version, undefined);
+    } else {
+      transaction.put(key, encodeCopiedVersion(version));
+    }
+  }
+
+  /** Rows without a `recorded` version come from release 0.10.0 or an ingest, or have lost their definition. */
+  #otherVersion(path: readonly string[], own: RowsVersion, recorded: RowsVersion | undefined): NokvError {
+    const { source } = this.#options;
+    const collection = formatPath(path);
+    const theirs = `rows of ${recorded === undefined ? 'an unknown version' : shownVersion(recorded)}`;
+    const problem = `it has ${shownVersion(own)} of the collection ${collection}, but the target has ${theirs} without a definition`;
+    const step =
+      recorded === undefined
+        ? 'First give those rows their definition, as "A lost definition" in docs/operations/disasters.md describes'
+        : 'First finish the import that has left those rows';
+    return new NokvError('NOKV_INVALID', `Cannot import ${source}: ${problem}`, {
+      hint: `${step}, or import into an empty database`,
+      details: { source, collection },
+    });
+  }
+
+  /**
+   * Returns an error if a copied row contradicts the key in the definition of the source. Queries trust that key, so
+   * `where` would return such a row for another tenant. No row is deleted, because the target may have had it before.
+   */
+  async #findMisplacedRows({ path, source: definition }: Collection): Promise<NokvError | undefined> {
+    if (definition?.key === undefined) return undefined;
+    const { source, signal } = this.#options;
+    const { upgrading } = definition;
+    // The key holds only for the rows that an upgrade has rewritten. The upgrade checks the others itself.
+    if (upgrading !== undefined && upgrading.after === undefined) return undefined;
+    const keys = keysAt(await this.#openPlace(), path, definition);
+    const lte = upgrading?.after === undefined ? undefined : keys.rowKey(Buffer.from(upgrading.after, 'base64'));
+    let first: NokvError | undefined;
+    let rows = 0;
+    for await (const step of stepsOf(keys.host, { prefix: keys.format.prefix, ...(lte && { lte }) }, { signal })) {
+      for (const { key, value } of step) {
+        const refusal = keys.ownKey?.refusalOf(key, indexedValue(keys, value));
+        if (refusal !== undefined) rows++;
+        first ??= refusal;
+      }
+    }
+    if (first === undefined) return undefined;
+    const collection = formatPath(path);
+    const problem = first.message.replace(/^Cannot/, 'cannot') + (rows > 1 ? `, and ${rows - 1} more` : '');
+    return new NokvError('NOKV_INVALID', `Cannot import the definition of ${collection}: ${problem}`, {
+      hint:
+        'The rows are imported, but no program can read them yet. Correct their values, and import with --restart. ' +
+        'To change their keys or to leave them out, import the corrected file into an empty database',
+      details: { ...first.details, source, collection, rows },
+    });
   }
 
   #hold(collection: Collection, { value, line }: DefinedLine): void {
@@ -319,7 +433,12 @@ export class DefinedImport {
       if (source?.isAdopting === false && !isPlainToo && (await hasRows(transaction, bare.plainPrefix))) {
         return 'plain rows';
       }
-      if (marked !== undefined) transaction.put(bare.definitionKey, marked);
+      if (source === undefined || marked === undefined) return 'nothing';
+      const recordKey = copiedVersionKeyOf(bare.plainPrefix);
+      const recorded = decodeCopiedVersion(await transaction.get(recordKey));
+      if (recorded !== undefined && !isSameState(recorded, source)) throw this.#otherVersion(path, source, recorded);
+      if (recorded !== undefined) transaction.del(recordKey);
+      transaction.put(bare.definitionKey, marked);
       return 'nothing';
     });
     if (found === 'plain rows') return false;

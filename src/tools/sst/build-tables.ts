@@ -8,8 +8,9 @@ import type { TableWriter } from '../../engine/external/table-writer.js';
 import type { FamilyName } from '../../engine/options.js';
 import { textChunks } from '../../env/input-text.js';
 import { LineReader } from '../json-lines/line-reader.js';
-import { parseLine } from '../json-lines/parse-line.js';
+import type { ParsedLine } from '../json-lines/parse-line.js';
 import { isLocalRow } from '../row-store/export-rows.js';
+import { TableSource } from './table-source.js';
 
 export interface BuildOptions {
   /** The name of the source in error messages. */
@@ -25,7 +26,7 @@ export interface BuildOptions {
 /**
  * Adds every row of the input to the writer, which the caller must finish. Resolves to the number of expired rows that
  * were skipped.
- * @throws NokvError NOKV_INVALID, which names the line
+ * @throws NokvError NOKV_INVALID, which names the line; as `TableSource.finish`
  */
 export async function buildTables(
   input: AsyncIterable<Uint8Array>,
@@ -33,9 +34,10 @@ export async function buildTables(
   options: BuildOptions,
 ): Promise<number> {
   const reader = new LineReader(0, 0, 0);
+  const source = new TableSource(options.source);
   let expired = 0;
   const take = (): void => {
-    if (!takeLine(reader, writer, options)) expired++;
+    if (!takeLine(source.parse(reader), reader.line, writer, options)) expired++;
   };
   try {
     for await (const chunk of textChunks(input, options.source)) {
@@ -50,14 +52,18 @@ export async function buildTables(
     throw error;
   }
   if (reader.finish()) take();
+  source.finish();
   return expired;
 }
 
 /** Adds the row of the current line to the writer. Returns false if the row has expired. */
-function takeLine(reader: LineReader, writer: TableWriter, { source, columnFamily, nowMs }: BuildOptions): boolean {
-  const row = parseLine(reader);
+function takeLine(
+  row: ParsedLine,
+  line: number,
+  writer: TableWriter,
+  { source, columnFamily, nowMs }: BuildOptions,
+): boolean {
   if (typeof row !== 'object') return true;
-  const { line } = reader;
   if ('problem' in row) throw badLine(source, line, `: ${row.problem}`, 'Correct the line');
   if (row.isRedis === true) {
     const hint = 'Take the line out, and write it with "nokv import"';

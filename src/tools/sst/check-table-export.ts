@@ -1,4 +1,7 @@
-/** Keeps `nokv sst export` from writing the key of a Redis collection without its elements. */
+/**
+ * Keeps `nokv sst export` from writing the key of a Redis collection without its elements, and the rows of a defined
+ * collection without the definition that states their version.
+ */
 
 import { nameOfFamily } from '../../base/arguments/families.js';
 import { NokvError } from '../../base/errors.js';
@@ -8,10 +11,17 @@ import { boundsOf } from '../../engine/key-range.js';
 import { encodeKey, FAMILY_DEFAULT } from '../../engine/key.js';
 import type { ScanOptions } from '../../engine/requests.js';
 import { shownKey } from '../../engine/shown-key.js';
+import { definitionKeyOf } from '../../library/indexes/format/layout.js';
+import { classifyKey } from '../../library/indexes/tools/tools.js';
 import { storedSpanOf } from '../../redis/backend/local-rows.js';
 import { collectionIdOf } from '../../redis/rows/element-keys.js';
 import { ELEMENT_ROWS, LOCAL_ELEMENT_ROWS, type RowSpan } from '../../redis/rows/row-keys.js';
+import { formatPath, prefixOfPath } from '../decoded-rows/collections.js';
+import { versionedDefinitionOf } from '../decoded-rows/definitions.js';
 import { isWholeFamily } from '../export/export-collections.js';
+
+/** Without this option, the scans of the library skip the keys of collections. */
+const STORED = { keyEncoding: 'stored' } as const;
 
 interface Rows {
   scan(options: ScanOptions): Iterable<{ readonly key: Uint8Array; readonly value: Uint8Array }>;
@@ -35,6 +45,27 @@ export function* checkTableExport(db: Rows, range: ExportRange): SlicedWork {
     bytes += key.length + value.length;
     if (bytes - reported >= SLICE_BYTES) yield (reported = bytes);
   }
+}
+
+/**
+ * An ingest takes rows without a definition for version 1. A definition is the last key of its collection, so only the
+ * collection at the end of the range can lack it. `db` comes from the library's `open`.
+ * @throws NokvError NOKV_INVALID if that collection has a higher version
+ */
+export function checkExportedVersion(db: Rows, range: ExportRange): void {
+  if ((range.columnFamily ?? 'default') !== 'default' || isWholeFamily(range)) return;
+  const [last] = db.scan({ ...range, ...STORED, reverse: true, keysOnly: true, limit: 1 });
+  const part = last && classifyKey(last.key);
+  if (part === undefined || part.kind === 'definition' || part.kind === 'entry') return;
+  const key = definitionKeyOf(prefixOfPath(part.path));
+  const [stored] = db.scan({ gte: key, lte: key, ...STORED });
+  if (versionedDefinitionOf(stored?.value) === undefined) return;
+  const collection = formatPath(part.path);
+  const message = `Cannot export the range: it has rows of the collection ${collection} without its definition, which states their version`;
+  throw new NokvError('NOKV_INVALID', message, {
+    details: { collection },
+    hint: 'End the range after that collection, or export the range with "nokv export"',
+  });
 }
 
 function hasRowsIn(db: Rows, span: RowSpan): boolean {

@@ -7,7 +7,7 @@ import { TableReader } from '../../../engine/sst/table-reader.js';
 import { classifyKey, markAfterChanges, type MarkedIndexes, markForRebuild } from '../../indexes/tools/tools.js';
 import { userRangeOf } from './encoded-range.js';
 import { collectionStartsIn, keyOfRow } from './table-collections.js';
-import { mustKeepVersions } from './table-versions.js';
+import { dropCopiedVersions, mustKeepVersions } from './table-versions.js';
 
 /**
  * Marks the indexes around an ingest. The first mark and marked-tables.ts cover a crash during the ingest. The second
@@ -18,6 +18,8 @@ export class IngestMarks {
   readonly #openPlace: () => Promise<object>;
   readonly #onMarked: (marked: MarkedIndexes) => void;
   #ranges: readonly UserRange[] = [];
+  /** The collections that have a record of their version, in the target or in the tables. */
+  #recorded: readonly (readonly string[])[] = [];
 
   constructor(openPlace: () => Promise<object>, onMarked: (marked: MarkedIndexes) => void) {
     this.#openPlace = openPlace;
@@ -27,7 +29,7 @@ export class IngestMarks {
   /** Call it before the first row is written. @throws (rejects) as `mustKeepVersions` */
   async before(fs: Fs, paths: readonly string[]): Promise<void> {
     this.#ranges = paths.flatMap((path) => definedRangesIn(fs, path));
-    if (this.#ranges.length > 0) await mustKeepVersions(await this.#openPlace(), fs, paths);
+    if (this.#ranges.length > 0) this.#recorded = await mustKeepVersions(await this.#openPlace(), fs, paths);
     await this.#mark(markForRebuild);
   }
 
@@ -47,6 +49,7 @@ export class IngestMarks {
         },
       );
     });
+    if (this.#recorded.length > 0) await dropCopiedVersions(await this.#openPlace(), this.#recorded);
     return result;
   }
 

@@ -1,37 +1,56 @@
 /**
  * Keeps an ingest from mixing the versions of a defined collection. Only a definition in the tables proves the version
- * of their rows. Without one, they count as version 1.
+ * of their rows. Without one, they count as version 1. On either side, the rows of an unfinished import have a record
+ * of their version instead (copied-version.ts).
  */
 
 import type { Fs } from '../../../base/env.js';
-import { NokvError } from '../../../base/errors.js';
+import { hasCode, NokvError } from '../../../base/errors.js';
 import { KIND_PUT } from '../../../engine/entry.js';
 import { TableReader } from '../../../engine/sst/table-reader.js';
 import { type Definition, definitionIfReadable } from '../../indexes/format/definition.js';
 import { isSameKey } from '../../indexes/format/row-key.js';
 import { isSameVersion, versionOf } from '../../indexes/format/row-version.js';
-import { storedDefinitions } from '../../indexes/tools/stored-definitions.js';
+import {
+  copiedVersionKeyOf,
+  decodeCopiedVersion,
+  isCopiedVersion,
+  isSameState,
+  type RowsVersion,
+  shownVersion,
+} from '../../indexes/tools/copied-version.js';
+import { keysAt, storedDefinitions } from '../../indexes/tools/stored-definitions.js';
 import { classifyKey } from '../../indexes/tools/tools.js';
 import { collectionStartsIn, keyOfRow } from './table-collections.js';
 
+type Path = readonly string[];
+
 interface Ingested {
-  readonly path: readonly string[];
+  readonly path: Path;
   readonly definitions: Definition[];
+  /** The recorded version of rows that have no definition. */
+  copied?: RowsVersion | undefined;
 }
 
 /**
- * `place` is the target of the ingest.
+ * `place` is the target of the ingest. Returns the paths of the collections that have a record of their version on
+ * either side.
  * @throws (rejects) NokvError NOKV_INVALID if it defines a collection of the tables with another version or key
  */
-export async function mustKeepVersions(place: object, fs: Fs, files: readonly string[]): Promise<void> {
+export async function mustKeepVersions(place: object, fs: Fs, files: readonly string[]): Promise<Path[]> {
+  const recorded: Path[] = [];
   const ingested = collectionsIn(fs, files);
   const stored = await storedDefinitions(
     place,
     ingested.map(({ path }) => path),
   );
-  for (const [i, { path, definitions }] of ingested.entries()) {
+  for (const [i, { path, definitions, copied }] of ingested.entries()) {
     const collection = path.join(' > ');
     const target = definitionIfReadable(stored[i], collection);
+    const waiting = target === undefined ? await copiedVersionAt(place, path) : undefined;
+    if ((waiting ?? copied) !== undefined) recorded.push(path);
+    const versions = definitions.length > 0 ? definitions : [copied ?? {}];
+    if (waiting !== undefined) mustFitWaitingRows(collection, waiting, versions);
     if (target === undefined) continue;
     const other = definitions.find((one) => !isSameVersion(one, target));
     // The definition of the tables replaces that of the target, and the rows of neither side are checked against it.
@@ -45,17 +64,52 @@ export async function mustKeepVersions(place: object, fs: Fs, files: readonly st
         },
       );
     }
-    if (other === undefined && (definitions.length > 0 || target.version === undefined)) continue;
-    const tables = other === undefined ? 'the tables lack its definition' : `that of the tables ${stateOf(other)}`;
+    const fitsRows = target.upgrading === undefined && isSameState(copied ?? {}, target);
+    if (other === undefined && (definitions.length > 0 || fitsRows)) continue;
+    const found = other ?? copied;
+    const tables = found === undefined ? 'the tables lack its definition' : `that of the tables ${stateOf(found)}`;
     const message = `Cannot ingest: the collection "${collection}" ${stateOf(target)}, and ${tables}`;
     throw new NokvError('NOKV_INVALID', message, {
       details: { collection, version: versionOf(target) },
       hint: 'Bring both sides to one version, and ingest tables that include the definition. To replace the collection, drop it first',
     });
   }
+  return recorded;
 }
 
-const stateOf = (definition: Definition): string =>
+/** Deletes the records of versions that a definition has replaced. Call it after the ingest. */
+export async function dropCopiedVersions(place: object, paths: readonly Path[]): Promise<void> {
+  for (const path of paths) {
+    const keys = keysAt(place, path);
+    await keys.transaction(async (transaction) => {
+      if ((await keys.readableDefinition(transaction)) === undefined) return;
+      transaction.del(copiedVersionKeyOf(keys.plainPrefix));
+    });
+  }
+}
+
+/** Like `storedDefinitions`, it finds nothing if the role may not read the key. */
+async function copiedVersionAt(place: object, path: Path): Promise<RowsVersion | undefined> {
+  const { host, plainPrefix } = keysAt(place, path);
+  try {
+    return decodeCopiedVersion(await host.store.get(copiedVersionKeyOf(plainPrefix)));
+  } catch (error) {
+    if (hasCode(error, 'NOKV_DENIED')) return undefined;
+    throw error;
+  }
+}
+
+function mustFitWaitingRows(collection: string, waiting: RowsVersion, ingested: readonly RowsVersion[]): void {
+  const other = ingested.find((one) => !isSameState(one, waiting));
+  if (other === undefined) return;
+  const problem = `an unfinished import of the collection "${collection}" has ${shownVersion(waiting)}`;
+  throw new NokvError('NOKV_INVALID', `Cannot ingest: ${problem}, and the tables have ${shownVersion(other)}`, {
+    details: { collection, version: versionOf(waiting) },
+    hint: 'First finish that import, or ingest into an empty database',
+  });
+}
+
+const stateOf = (definition: RowsVersion): string =>
   `${definition.upgrading === undefined ? 'has' : 'is being upgraded to'} version ${versionOf(definition)}`;
 
 function collectionsIn(fs: Fs, files: readonly string[]): Ingested[] {
@@ -64,13 +118,17 @@ function collectionsIn(fs: Fs, files: readonly string[]): Ingested[] {
     const reader = TableReader.openAlone(fs, file);
     try {
       for (const row of collectionStartsIn(reader)) {
-        const { kind, path = [] } = classifyKey(keyOfRow(row)) ?? {};
-        if (kind !== 'row' && kind !== 'definition') continue;
-        const { definitions } = found.getOrInsert(JSON.stringify(path), { path, definitions: [] });
+        const part = classifyKey(keyOfRow(row));
+        if (part === undefined) continue;
+        const { kind, path } = part;
+        const isRecord = isCopiedVersion(part);
+        if (kind !== 'row' && kind !== 'definition' && !isRecord) continue;
+        const ingested = found.getOrInsert(JSON.stringify(path), { path, definitions: [] });
         if (kind === 'row' || row.kind !== KIND_PUT) continue;
         const value = row.valueBytes.subarray(row.valueStart, row.valueStart + row.valueLength);
-        const definition = definitionIfReadable(value, path.at(-1) as string);
-        if (definition !== undefined) definitions.push(definition);
+        if (isRecord) ingested.copied = decodeCopiedVersion(value);
+        const definition = isRecord ? undefined : definitionIfReadable(value, path.at(-1) as string);
+        if (definition !== undefined) ingested.definitions.push(definition);
       }
     } finally {
       reader.close();
