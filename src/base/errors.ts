@@ -450,6 +450,18 @@ export function noteExistingKey(error: ConflictError): void {
   });
 }
 
+/** Rewrites the error of a failed condition for an `insert`, in place, and adds `details` to its own. */
+export function noteExistingRow(error: ConflictError, userKey: string, details: Details): void {
+  const message = `Cannot insert: the row already exists${keySuffix(userKey, error.collection)}`;
+  Object.assign(error, {
+    userKey,
+    message,
+    stack: error.stack?.replace(/: .*/, () => `: ${message}`),
+    details: { ...error.details, ...details },
+    hint: 'Use another key. To change the row, call modify, and to replace it, call put',
+  });
+}
+
 /**
  * Gives a duplicate or a conflict the current stack, and returns the error. These errors arise in a shared commit or in
  * another process, far from the application. In a promise reaction, V8 adds the async functions that await the result,

@@ -177,6 +177,71 @@ export function testWhereRefusals(test: Test): void {
     }
   });
 
+  /** Expects all calls to refuse a query once they have read the rows. */
+  async function expectMismatch(bookings: Bookings, where: object, field: string, words: string): Promise<void> {
+    const message = expect.stringContaining(words) as string;
+    const error = { code: 'NOKV_INVALID', details: { option: 'where', field }, message };
+    await expect(bookings.find({ where })).rejects.toMatchObject(error);
+    await expect(bookings.count({ where })).rejects.toMatchObject(error);
+    await expect(bookings.live({ where }).next()).rejects.toMatchObject(error);
+    await bookings.view(async (txn) => {
+      await expect(txn.find({ where })).rejects.toMatchObject(error);
+      await expect(txn.count({ where })).rejects.toMatchObject(error);
+    });
+  }
+
+  test('refuses a range whose field holds only other types, whatever the query reads', async (shape) => {
+    const bookings = await bookingsOf(shape);
+    const start = range({ gte: '1970-01-01' });
+    const words = 'is a string, but that field holds only other types, such as a';
+    await expectMismatch(bookings, { tenant: 'a', room: 'x', start }, 'start', `${words} date`);
+    await expectMismatch(bookings, { start }, 'start', `${words} date`);
+    await expectMismatch(bookings, { tenant: 'a', id: range({ gt: '0' }) }, 'id', `${words} number`);
+    await expectMismatch(bookings, { 'guest.name': range({ gt: 0 }) }, 'guest.name', 'such as a string');
+    const bounded = { where: { tenant: 'a', room: 'x', start } as object, maxRead: 1 };
+    await expect(bookings.find(bounded)).rejects.toMatchObject({ details: { field: 'start' } });
+    expect(await bookings.count({ where: { tenant: 'a', room: 'x', start: range({ lt: day(1) }) } })).toBe(0);
+  });
+
+  test('judges the type of a range only by the rows that meet the other conditions', async (shape) => {
+    const start = range({ lt: '1970' });
+    await (await bookingsOf(shape)).insert({ tenant: 'c', id: 0, room: 'x', start: '2027' as never });
+    for (const indexes of [{}, { byStart: ['room', 'start'] }]) {
+      const bookings = await define(shape, { indexes });
+      await expectMismatch(bookings, { tenant: 'a', room: 'x', start }, 'start', 'such as a date');
+      for (const tenant of ['c', 'd']) {
+        expect(await bookings.count({ where: { tenant, room: 'x', start } as object })).toBe(0);
+      }
+    }
+  });
+
+  test('keeps an empty range from conflicting with the rows beside it', async (shape) => {
+    const bookings = await bookingsOf(shape);
+    const txn = bookings.begin();
+    expect(await txn.count({ where: { tenant: 'a', room: 'x', start: range({ gt: day(20) }) } })).toBe(0);
+    await bookings.del(['a', 4]);
+    txn.del(['b', 0]);
+    await txn.commit();
+  });
+
+  test('refuses an equality whose field holds only arrays', async (shape) => {
+    const bookings = await bookingsOf(shape);
+    await bookings.modify(['a', 0], (row) => ({ ...row, tags: ['x'] }));
+    await bookings.modify(['b', 0], (row) => ({ ...row, tags: 'y' }));
+    await expectMismatch(bookings, { tenant: 'a', tags: 'x' }, 'tags', 'the option each');
+    for (const rest of [{}, { tenant: 'b' }, { tenant: 'ab' }]) {
+      expect(await bookings.count({ where: { ...rest, tags: 'x' } as object })).toBe(0);
+    }
+  });
+
+  test('advises neither to drop a condition nor to declare a name that is taken', async (shape) => {
+    const bookings = await bookingsOf(shape);
+    await expect(bookings.find({ where: { tenant: undefined } as object })).rejects.toMatchObject({
+      hint: expect.stringMatching(/^Pass the value that the field must equal/) as string,
+    });
+    await expect(bookings.find({ orderBy: 'room' })).rejects.toThrow("Declare byRoom2: ['room']");
+  });
+
   test('refuses a where that is no plain object', async (shape) => {
     const bookings = await bookingsOf(shape);
     const others = [new Map([['tenant', 'a']]), new URLSearchParams('tenant=a'), Object.create({ tenant: 'a' })];

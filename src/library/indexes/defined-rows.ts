@@ -22,6 +22,8 @@ import type { CollectionKeys } from './collection-keys.js';
 import type { IndexShape } from './format/definition.js';
 import { checkedKind, KIND_OPTIONS } from './format/index-kinds.js';
 import type { ByteTransaction, PlainView, RunOptions } from './host.js';
+import { explainInsert } from './index-errors.js';
+import { checkEachKey, checkKey, checkRange, refusedRead } from './key-arguments.js';
 import { drop, ensureIndex, listIndexes, rebuild } from './maintenance/backfill.js';
 import { check } from './maintenance/check.js';
 import { clearRows, dropCollection } from './maintenance/clear.js';
@@ -31,7 +33,7 @@ import { IndexReader } from './read/index-reader.js';
 import { Scope } from './txn/scope.js';
 import { type DefinedPlace, DefinedTransactionView, modifyOnCluster, transact } from './txn/transaction.js';
 import type { CollectionCheck, IndexInfo, IndexOptions, StepOptions } from './types.js';
-import { countByFields, findByFields, liveByFields } from './where/field-queries.js';
+import { countByFields, findByFields, liveByFields, type QueriedPlace } from './where/field-queries.js';
 import { type CollectionWrites, writesOf } from './write/collection-writes.js';
 import { insertOf } from './write/insert.js';
 import { type BatchCaller, writeMixedBatch } from './write/mixed-batch.js';
@@ -56,10 +58,9 @@ export class DefinedRows implements DefinedPlace {
   /** The plain collection with the same name, which contains the nested collections. */
   readonly #parent: PlainView;
   readonly #queue: CollectionWrites;
+  readonly #queried: QueriedPlace;
 
   static {
-    const reads = ['getMany', 'getAsync', 'getManyAsync', 'scan', 'page'] as const;
-    forwardMethods(this, [...reads, 'estimate', 'watch'], (self) => self.rows);
     forwardMethods(this, ['collection', 'collections', 'define'], (self) => self.#parent);
     forwardMethods(this, ['lock', 'tryLock', 'election'], (self) => self.#parent.locksFor(self));
     const writes = ['del', 'batch', 'modify', 'clear', 'deleteRange', 'drop', 'dropIndex', 'transaction'] as const;
@@ -74,6 +75,7 @@ export class DefinedRows implements DefinedPlace {
     this.rows = currentRows(keys);
     this.#parent = keys.host.viewOf(BYTE_ROWS.with(keys.encodings, keys.plainPrefix));
     this.#queue = writesOf(keys);
+    this.#queried = { keys, scope: undefined, find: (options) => this.rows.find(options) };
   }
 
   /** Keeps a logger from walking into the memory of the database. */
@@ -82,34 +84,71 @@ export class DefinedRows implements DefinedPlace {
   }
 
   get(key: unknown, options?: object): unknown {
-    return this.rows.get(key, options);
+    return refusedRead(this.keys, checkKey, key, options) ?? this.rows.get(key, options);
   }
 
   getEntry(key: unknown, options?: object): unknown {
-    return this.rows.getEntry(key, options);
+    return refusedRead(this.keys, checkKey, key, options) ?? this.rows.getEntry(key, options);
   }
 
   has(key: unknown, options?: object): unknown {
-    return this.rows.has(key, options);
+    return refusedRead(this.keys, checkKey, key, options) ?? this.rows.has(key, options);
+  }
+
+  getMany(keys: unknown, options?: object): unknown {
+    return refusedRead(this.keys, checkEachKey, keys, options) ?? this.rows.getMany(keys, options);
+  }
+
+  async getAsync(key: unknown, options?: object): Promise<unknown> {
+    checkKey(this.keys, key, options);
+    return await this.rows.getAsync(key, options);
+  }
+
+  async getManyAsync(keys: unknown, options?: object): Promise<unknown> {
+    checkEachKey(this.keys, keys, options);
+    return await this.rows.getManyAsync(keys, options);
+  }
+
+  scan(options?: object): unknown {
+    checkRange(this.keys, options);
+    return this.rows.scan(options);
+  }
+
+  page(options?: object): unknown {
+    return refusedRead(this.keys, checkRange, options) ?? this.rows.page(options);
+  }
+
+  estimate(range?: object): unknown {
+    return refusedRead(this.keys, checkRange, range) ?? this.rows.estimate(range);
+  }
+
+  watch(options?: object): unknown {
+    checkRange(this.keys, options);
+    return this.rows.watch(options);
   }
 
   find(options?: object): unknown {
-    if (!isFieldQuery(options)) return this.rows.find(options);
     try {
-      return findByFields(this.keys, options, undefined, (plain) => this.find(plain));
+      if (isFieldQuery(options)) return findByFields(this.#queried, options);
+      checkRange(this.keys, options);
+      return this.rows.find(options);
     } catch (error) {
       return rejectedWith(error);
     }
   }
 
   async count(range?: object, options?: object): Promise<number> {
-    if (!isFieldQuery(range)) return this.rows.count(range, options) as Promise<number>;
-    return countByFields(this.keys, range, options ?? {}, undefined, (plain) => this.count(plain, options));
+    const count = (plain: object | undefined): Promise<number> => this.rows.count(plain, options) as Promise<number>;
+    if (isFieldQuery(range)) return countByFields(this.#queried, range, options ?? {}, count);
+    checkRange(this.keys, range);
+    return count(range);
   }
 
   live(options: object = {}): unknown {
-    if (isFieldQuery(options)) return liveByFields(this.keys, options, (plain) => this.live(plain));
-    return liveRows(this.rows.liveHost, () => this.rows, options);
+    const live = (plain: object): unknown => liveRows(this.rows.liveHost, () => this.rows, plain);
+    if (isFieldQuery(options)) return liveByFields(this.#queried, options, live);
+    checkRange(this.keys, options);
+    return live(options);
   }
 
   snapshot(): unknown {
@@ -128,7 +167,13 @@ export class DefinedRows implements DefinedPlace {
 
   async insert(given: unknown, options: PutOptions = {}): Promise<unknown> {
     const { write, row } = insertOf(this.keys, given, options, WRITE_NAMES.insert);
-    await this.#write([write], options);
+    try {
+      await this.#write([write], options);
+    } catch (error) {
+      // The owner of a shared database does not know that the write was an insert.
+      explainInsert(this.keys, write.key, error);
+      throw error;
+    }
     return row;
   }
 
@@ -165,6 +210,7 @@ export class DefinedRows implements DefinedPlace {
   async clear(range: object = {}, options: WriteOptions = {}): Promise<void> {
     checkNames(range, RANGE_NAMES);
     mustBeMeant(range);
+    checkRange(this.keys, range);
     checkNames(options, NAMES.write);
     durabilityOf(options, 'os');
     const [stored, own] = [storedRange(this.keys.format, range), { ...options }];

@@ -1,6 +1,6 @@
-/** The errors of an index that cannot be read, and the form in which the errors of indexes give a key. */
+/** The errors of an index that cannot be read, and of an `insert` whose key exists. */
 
-import { NokvError } from '../../base/errors.js';
+import { ConflictError, NokvError, noteExistingRow } from '../../base/errors.js';
 import type { CollectionLayout } from './collection-keys.js';
 import type { StoredIndex } from './format/definition.js';
 import { keyDetail } from './format/row-layout.js';
@@ -37,4 +37,10 @@ export function contradiction(keys: CollectionLayout, index: string, stored: Uin
     details: { collection: keys.name, index, key: keyDetail(keys, stored) },
     hint: `A write has bypassed the index. ${REBUILD}`,
   });
+}
+
+/** If the error is that of a failed condition, this function makes it say that the inserted row exists. */
+export function explainInsert(keys: CollectionLayout, stored: Uint8Array, error: unknown): void {
+  if (!(error instanceof ConflictError) || error.details['reason'] !== 'condition') return;
+  noteExistingRow(error, keys.shownKey(stored), { collection: keys.name, key: keyDetail(keys, stored) });
 }

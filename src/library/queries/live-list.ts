@@ -85,6 +85,8 @@ const CHANGE_BYTES = 512;
 const TIMER_MS_MAX = 10_000;
 
 export class LivePages implements LiveList<unknown, unknown> {
+  /** Runs after each read that has found no row. Its error ends the list. */
+  checkEmpty: ((signal: AbortSignal) => Promise<void>) | undefined = undefined;
   readonly #host: LiveHost;
   readonly #subject: Subject;
   readonly #filter: AnyFilter | undefined;
@@ -232,6 +234,7 @@ export class LivePages implements LiveList<unknown, unknown> {
     let read: { page: Page; state: State };
     try {
       read = await this.#subject.open((source, of) => readPage(source, search, this.#limit, of));
+      if (read.page.rows.length === 0 && this.checkEmpty !== undefined) await this.checkEmpty(search.signal);
       // Like a watch, a list shows no write that a power loss can still take.
       const synced = this.#host.untilSynced?.();
       if (synced !== undefined) await synced;

@@ -3,7 +3,7 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { VERSIONS } from '../../../src/base/features.js';
-import { rowType } from '../../../src/index.js';
+import { endOf, rowType } from '../../../src/index.js';
 import type { DefinedRows } from '../../../src/library/indexes/defined-rows.js';
 import { StoredWriter } from '../../../src/library/indexes/tools/stored-writer.js';
 import type { Database } from '../../../src/library/types/database.js';
@@ -82,6 +82,61 @@ describe.each(FORMS)('in %s', (formName) => {
       txn.insert({ ...ROW, room: 'hall' });
     });
     expect((await bookings.byRoom.scan().toArray()).map(({ value }) => value.room)).toEqual(['hall']);
+  });
+
+  test('insert says that the row exists, and put without a key points to insert', async (db, name) => {
+    const bookings = await db.define(name, BOOKINGS);
+    await bookings.insert(ROW);
+    for (const insert of [() => bookings.insert(ROW), () => bookings.transaction((txn) => txn.insert(ROW))]) {
+      const message = `Cannot insert: the row already exists (key "[ 'a', 0 ]" in the collection "${name}")`;
+      expect(await failure(insert)).toMatchObject({
+        code: 'NOKV_CONFLICT',
+        message,
+        stack: expect.stringContaining(message) as unknown,
+        details: { reason: 'condition', collection: name, key: "[ 'a', 0 ]" },
+      });
+    }
+    const put = (rows: object): unknown => (rows as { put(row: object): unknown }).put(ROW);
+    for (const call of [() => put(bookings), () => bookings.transaction(put)]) {
+      expect(await failure(call)).toMatchObject(invalid('use insert(row)'));
+    }
+  });
+
+  test('refuses a key or a bound of a shape that no row can have', async (db, name) => {
+    const rows = await db.define<unknown, object>(name, { key: ['tenant', 'id'] as never });
+    await rows.insert(ROW);
+    const refused = invalid('["tenant", "id"]', { collection: name });
+    const expectRefused = async (calls: readonly (() => unknown)[]): Promise<void> => {
+      for (const call of calls) expect(await failure(call), String(call)).toMatchObject(refused);
+    };
+    const callsOf = (place: Pick<typeof rows, 'get'>, names: string, argument: unknown): (() => unknown)[] =>
+      names.split(' ').map((call) => () => place[call as 'get'](argument));
+    const expectOfBoth = async (names: string, argument: unknown): Promise<void> => {
+      await expectRefused(callsOf(rows, names, argument));
+      await rows.transaction((txn) => expectRefused(callsOf(txn as never, names, argument)));
+    };
+    for (const key of ['a', 0, ['a'], ['a', 0, 0], ['a', null], ['a', [0]]]) {
+      await expectOfBoth('get getEntry getAsync has del', key);
+      await expectOfBoth('getMany getManyAsync', [['a', 0], key]);
+      await expectRefused([
+        () => rows.modify(key, (row) => row),
+        () => rows.transaction((txn) => txn.modify(key, (row) => row)),
+        () => rows.batch([{ type: 'del', key }]),
+      ]);
+    }
+    for (const range of [{ prefix: 'a' }, { prefix: ['a', 0, 0] }, { gte: 'a' }, { lt: endOf('a') }]) {
+      await expectOfBoth('scan page find count', range);
+      await expectRefused(callsOf(rows, 'live watch estimate clear', range));
+    }
+    await expectRefused([() => rows.deleteRange('a', ['b'])]);
+    await expect(rows.getAsync('a')).rejects.toMatchObject(refused);
+    for (const range of [{ prefix: [] }, { prefix: ['a', 0] }, { gte: ['a'], lt: endOf(['a']) }]) {
+      expect(await rows.count(range)).toBe(1);
+    }
+    const single = await db.define<unknown, object>(`${name}single`, { key: 'id' as never });
+    expect(await failure(() => single.get(['a']))).toMatchObject(invalid('the value of the field "id"'));
+    expect(await failure(() => single.count({ prefix: ['a'] }))).toMatchObject(invalid('a value of the field "id"'));
+    for (const id of [undefined, {}]) expect(await failure(() => rows.get(['a', id]))).toMatchObject(invalid('key'));
   });
 
   test('every write refuses a row that contradicts its key, also through a handle that names none', async (db, name) => {

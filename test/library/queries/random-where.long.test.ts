@@ -15,6 +15,7 @@ type Reads = Pick<Rows, 'find' | 'count'>;
 
 const QUERIES = 30;
 const LISTS = 4;
+const MISMATCH = /holds only (?:other types|arrays)/;
 
 const valuesIn = ({ rows }: { readonly rows: readonly { readonly value: Row }[] }): Row[] =>
   rows.map(({ value }) => value);
@@ -67,9 +68,12 @@ class Run {
     const query = model.randomQuery();
     const label = this.#labelOf(query);
     const options = { ...optionsOf(query), reverse: query.reverse };
-    expect(await reads.count(optionsOf(query)), label).toBe(model.matchesOf(query).length);
+    const isMismatched = model.isMismatched(query);
+    if (isMismatched) await expect(reads.count(optionsOf(query)), label).rejects.toThrow(MISMATCH);
+    else expect(await reads.count(optionsOf(query)), label).toBe(model.matchesOf(query).length);
     const examined = model.examinedBy(query);
     if (examined === undefined) return expect(reads.find(options), label).rejects.toThrow(/Declare by/);
+    if (isMismatched) return expect(reads.find(options), label).rejects.toThrow(MISMATCH);
     const whole = await reads.find(options);
     this.#expectMatches(query, valuesIn(whole));
     expect(whole.examined, label).toBe(examined);
@@ -108,7 +112,14 @@ class Run {
     }
     for (let step = 0; step < 4; step++) {
       if (step > 0) await other.batch(this.change(6));
-      for (const one of lists) {
+      for (const one of [...lists]) {
+        if (this.#model.isMismatched(one.query)) {
+          // A list that is already empty has no reason to read again.
+          if (one.shown !== '') await expect(one.list.next(), this.#labelOf(one.query)).rejects.toThrow(MISMATCH);
+          await one.list.return();
+          lists.splice(lists.indexOf(one), 1);
+          continue;
+        }
         const expected = valuesIn(await this.#rows.find(one.options));
         if (!('limit' in one.options)) this.#expectMatches(one.query, expected);
         const text = textsOf(expected).join();

@@ -172,6 +172,21 @@ export class Model {
     );
   }
 
+  /** True if a condition meets only values that it cannot match, in the rows that meet the other conditions. */
+  isMismatched({ where }: Query): boolean {
+    return where.entries().some(([field, condition]) => {
+      if (isNullCondition(condition)) return false;
+      const values = [...this.rows.values()]
+        .filter((row) => where.entries().every(([name, one]) => name === field || this.#holds(row, name, one)))
+        .map((row) => fieldOf(row, field))
+        .filter((value) => value !== null && !Number.isNaN(value));
+      if (values.length === 0) return false;
+      if ('value' in condition) return values.every((value) => Array.isArray(value));
+      const bound = this.#stored(Object.values(condition.bounds).find((one) => one !== undefined));
+      return values.every((value) => rankOf(value) !== rankOf(bound));
+    });
+  }
+
   /** Applies the planner's rule. Returns the number of rows that the query examines, or undefined if it is refused. */
   examinedBy(query: Query): number | undefined {
     return this.#planOf(query)?.examined;

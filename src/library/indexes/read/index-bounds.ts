@@ -189,9 +189,7 @@ export class IndexBounds {
         if (other === undefined) return undefined;
         return andThen(firstType(lead, type.start, type.end), (own) => {
           if (own !== undefined) return;
-          throw this.#refusal(
-            `the bound for "${name}" is ${type.name}, but that field holds only other types, such as ${other.name}`,
-          );
+          throw this.#refusal(`the bound for "${name}" ${typeMismatch(type.name, other.name)}`);
         });
       });
     return allOf(this.#typedFields.map(check));
@@ -268,6 +266,10 @@ export class IndexBounds {
     return typeError(`Cannot read index "${this.#shape.name}": ${reason}`, cause === undefined ? {} : { cause });
   }
 }
+
+/** Returns the reason for which an index handle and `where` refuse a bound. The arguments are names of types. */
+export const typeMismatch = (own: string, other: string): string =>
+  `is ${own}, but that field holds only other types, such as ${other}`;
 
 type Visit = (entry: JoinedEntry) => void;
 type Joined = Awaitable<Uint8Array | undefined>;

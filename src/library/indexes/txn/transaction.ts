@@ -13,7 +13,8 @@ import { DeferredScan } from '../cluster/deferred-scan.js';
 import type { CollectionKeys } from '../collection-keys.js';
 import { copied } from '../copied-argument.js';
 import type { DecodedReads, RunOptions } from '../host.js';
-import { countByFields, findByFields } from '../where/field-queries.js';
+import { checkEachKey, checkKey, checkRange, refusedRead } from '../key-arguments.js';
+import { countByFields, findByFields, type QueriedPlace } from '../where/field-queries.js';
 import { afterEarlierWrites } from '../write/collection-writes.js';
 import { insertOf } from '../write/insert.js';
 import { modifiedRow } from '../write/modify.js';
@@ -105,46 +106,55 @@ export class DefinedTransactionView {
   }
 
   get(key: unknown, options?: object): unknown {
-    return this.#read('get', key, options);
+    return refusedRead(this.#keys, checkKey, key, options) ?? this.#read('get', key, options);
   }
 
   getEntry(key: unknown, options?: object): unknown {
-    return this.#read('getEntry', key, options);
+    return refusedRead(this.#keys, checkKey, key, options) ?? this.#read('getEntry', key, options);
   }
 
   getMany(keys: unknown, options?: object): unknown {
-    return this.#read('getMany', keys, options);
+    return refusedRead(this.#keys, checkEachKey, keys, options) ?? this.#read('getMany', keys, options);
   }
 
   async getAsync(key: unknown, options?: object): Promise<unknown> {
+    checkKey(this.#keys, key, options);
     return await this.#read('getAsync', key, options);
   }
 
   async getManyAsync(keys: unknown, options?: object): Promise<unknown> {
+    checkEachKey(this.#keys, keys, options);
     return await this.#read('getManyAsync', keys, options);
   }
 
   has(key: unknown, options?: object): unknown {
-    return this.#read('has', key, options);
+    return refusedRead(this.#keys, checkKey, key, options) ?? this.#read('has', key, options);
   }
 
   page(options: unknown): unknown {
-    return this.#read('page', options);
+    return refusedRead(this.#keys, checkRange, options) ?? this.#read('page', options);
   }
 
   async find(options?: object): Promise<unknown> {
-    if (isFieldQuery(options)) return findByFields(this.#keys, options, this.#scope, (plain) => this.find(plain));
+    if (isFieldQuery(options)) return findByFields(this.#queried, options);
+    checkRange(this.#keys, options);
     return await this.#read('find', options);
   }
 
   async count(range: object = {}, options: object = {}): Promise<number> {
-    if (isFieldQuery(range)) {
-      return countByFields(this.#keys, range, options, this.#scope, (plain) => this.count(plain, options));
-    }
-    return this.#scope.readRows((own) => countRows(this.#rows as DecodedReads & ListedView, own, options), range);
+    const count = async (plain: object): Promise<number> =>
+      this.#scope.readRows((own) => countRows(this.#rows as DecodedReads & ListedView, own, options), plain);
+    if (isFieldQuery(range)) return countByFields(this.#queried, range, options, count);
+    checkRange(this.#keys, range);
+    return count(range);
+  }
+
+  get #queried(): QueriedPlace {
+    return { keys: this.#keys, scope: this.#scope, find: async (options) => await this.#read('find', options) };
   }
 
   scan(options?: object): ReturnType<DecodedReads['scan']> {
+    checkRange(this.#keys, options);
     const scan = this.#scope.readRows((own) => this.#rows.scan(own), options);
     return scan instanceof Promise ? new DeferredScan(scan) : scan;
   }

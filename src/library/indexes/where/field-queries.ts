@@ -8,24 +8,47 @@ import { checkNames } from '../../../base/arguments/option-names.js';
 import type { Awaitable } from '../../../base/awaitable.js';
 import { typeError } from '../../../base/errors.js';
 import { type AnyFilter, checkFilter } from '../../queries/find.js';
+import type { LivePages } from '../../queries/live-list.js';
+import type { FoundPage } from '../../queries/types.js';
 import type { CollectionKeys } from '../collection-keys.js';
+import { isSameShape } from '../format/definition.js';
 import type { ByteRange } from '../host.js';
 import { IndexReader } from '../read/index-reader.js';
 import type { Scope } from '../txn/scope.js';
 import type { IndexValue } from '../types.js';
+import { type EmptyRead, mustFitTypes } from './mismatches.js';
 import { type Condition, conditionsOf, orderOf, refusal, shownField } from './parse.js';
 import { type AccessPath, accessPathsOf, fieldsToDeclare, planOf } from './planner.js';
 import { residualFilter } from './residual.js';
-import { entryRangeOf, keyBoundsOf } from './spans.js';
+import { entryRangeOf, keyBoundsOf, type Span } from './spans.js';
 
-/** Runs the same call in key order. Its options have bounds of keys in place of `where` and `orderBy`. */
+type Found = FoundPage<unknown, unknown>;
+
+/** Runs a call in key order. Its options have bounds of keys in place of `where` and `orderBy`. */
 type InKeyOrder<T> = (options: object) => T;
 
-interface Read {
-  readonly options: object;
-  /** Undefined if the query reads a range of keys, which is then part of the options. */
-  readonly index: IndexReader | undefined;
-  readonly range: ByteRange;
+/** The collection, or the view of a transaction on it. */
+export interface QueriedPlace {
+  readonly keys: CollectionKeys;
+  /** Undefined outside a transaction. */
+  readonly scope: Scope | undefined;
+  readonly find: InKeyOrder<unknown>;
+}
+
+interface Read extends EmptyRead {
+  /** The options of the call without `where` and `orderBy`, and with the filter for the remaining conditions. */
+  readonly options: Options;
+  readonly path: AccessPath<IndexReader>;
+  /** The values of the leading fields of the path. */
+  readonly values: readonly IndexValue[];
+}
+
+interface Options {
+  filter?: AnyFilter;
+  readonly cursor?: string | null | undefined;
+  readonly maxRead?: number | undefined;
+  readonly signal?: AbortSignal | undefined;
+  readonly snapshot?: unknown;
 }
 
 const namesOf = (text: string): ReadonlySet<string> => new Set(`where orderBy filter ${text}`.trim().split(' '));
@@ -37,32 +60,83 @@ const LIVE_NAMES = namesOf('reverse limit signal');
 // eslint-disable-next-line no-restricted-syntax -- Each value is derived from its key alone.
 const PATHS = new WeakMap<CollectionKeys, readonly AccessPath<IndexReader>[]>();
 
-/** `scope` is given in a transaction. */
-export function findByFields(
-  keys: CollectionKeys,
-  query: object,
-  scope: Scope | undefined,
-  inKeyOrder: InKeyOrder<unknown>,
-): unknown {
-  const { index, range, options } = readOf(keys, query, (scope ? NAMES_IN_TRANSACTION : NAMES).find, true);
-  return index === undefined ? inKeyOrder(options) : index.findWithin(range, options, scope);
+export function findByFields(place: QueriedPlace, query: object): Promise<Found> {
+  const read = readOf(place.keys, query, (place.scope ? NAMES_IN_TRANSACTION : NAMES).find, true);
+  const { options } = read;
+  const finding = findIn(place, read, read.served?.interval, options);
+  // A later page may be empty although an earlier one had rows.
+  if (!mayMismatch(read) || (options.cursor ?? '') !== '') return finding;
+  return finding.then((page) =>
+    page.rows.length > 0 || page.cursor !== undefined ? page : checkEmpty(place, read, options).then(() => page),
+  );
 }
 
 /** `settings` is the second argument of `count`. A count ignores the order, so it may read a better index. */
-export function countByFields(
-  keys: CollectionKeys,
+export async function countByFields(
+  place: QueriedPlace,
   query: object,
-  settings: object,
-  scope: Scope | undefined,
+  settings: Pick<Options, 'signal'>,
   inKeyOrder: InKeyOrder<Awaitable<number>>,
-): Awaitable<number> {
-  const { index, range, options } = readOf(keys, query, (scope ? NAMES_IN_TRANSACTION : NAMES).count, false);
-  return index === undefined ? inKeyOrder(options) : index.countWithin(range, options, settings, scope);
+): Promise<number> {
+  const { keys, scope } = place;
+  const read = readOf(keys, query, (scope ? NAMES_IN_TRANSACTION : NAMES).count, false);
+  const count = await readWithin(keys, read, read.served?.interval, read.options, inKeyOrder, (index, range) =>
+    index.countWithin(range, read.options, settings, scope),
+  );
+  if (count === 0) await checkEmpty(place, read, { ...read.options, signal: settings.signal });
+  return count;
 }
 
-export function liveByFields(keys: CollectionKeys, query: object, inKeyOrder: InKeyOrder<unknown>): unknown {
-  const { index, range, options } = readOf(keys, query, LIVE_NAMES, true);
-  return index === undefined ? inKeyOrder(options) : index.liveWithin(range, options);
+export function liveByFields(place: QueriedPlace, query: object, inKeyOrder: InKeyOrder<unknown>): unknown {
+  const read = readOf(place.keys, query, LIVE_NAMES, true);
+  const list = readWithin(place.keys, read, read.served?.interval, read.options, inKeyOrder, (index, range) =>
+    index.liveWithin(range, read.options),
+  ) as LivePages;
+  list.checkEmpty = (signal) => checkEmpty(place, read, { signal });
+  return list;
+}
+
+function findIn(place: QueriedPlace, read: Read, span: Span | undefined, options: object): Promise<Found> {
+  return readWithin(place.keys, read, span, options, place.find, (index, range) =>
+    index.findWithin(range, options, place.scope),
+  ) as Promise<Found>;
+}
+
+/** Reads the rows that have the fixed values of a query, and a next field within the span. */
+function readWithin<T>(
+  keys: CollectionKeys,
+  { path, values }: Read,
+  span: Span | undefined,
+  options: object,
+  inKeyOrder: InKeyOrder<T>,
+  onIndex: (index: IndexReader, range: ByteRange) => T,
+): T {
+  if (path.index === undefined) return inKeyOrder({ ...options, ...keyBoundsOf(keys.form, values, span) });
+  let range: ByteRange;
+  try {
+    range = entryRangeOf(path, values, span);
+  } catch (error) {
+    if (!(error instanceof RangeError)) throw error;
+    throw refusal(keys, 'where', ['the values of where are too long for a key', 'Limit their length']);
+  }
+  return onIndex(path.index, range);
+}
+
+const mayMismatch = ({ served, remaining }: Read): boolean => served !== undefined || remaining.length > 0;
+
+/** @throws (rejects) as `mustFitTypes`; the reason of the signal */
+function checkEmpty(place: QueriedPlace, read: Read, { maxRead, signal, snapshot }: Options): Promise<void> {
+  const options = { limit: 1, maxRead, signal, ...(snapshot !== undefined && { snapshot }) };
+  return mustFitTypes(place.keys, read, async (span, filter) => {
+    try {
+      return await findIn(place, read, span, { ...options, filter });
+    } catch {
+      // The query has succeeded, so its result stands. This read may lie outside the user's grant, or the caller may
+      // have ended the transaction or closed the snapshot since.
+      signal?.throwIfAborted();
+      return undefined;
+    }
+  });
 }
 
 /** @throws TypeError, RangeError; NokvError NOKV_INVALID */
@@ -71,7 +145,7 @@ function readOf(keys: CollectionKeys, query: object, names: ReadonlySet<string>,
     throw typeError('Cannot use options: where and orderBy take no bounds of keys; put a range into where instead');
   }
   checkNames(query, names);
-  const { where, orderBy, ...options } = query as { where?: unknown; orderBy?: unknown; filter?: AnyFilter };
+  const { where, orderBy, ...options } = query as Options & { where?: unknown; orderBy?: unknown };
   checkFilter(options.filter);
   const conditions = 'where' in query ? conditionsOf(keys, where) : [];
   const order = orderOf(keys, orderBy);
@@ -83,22 +157,16 @@ function readOf(keys: CollectionKeys, query: object, names: ReadonlySet<string>,
   const isServed = (condition: Condition): boolean =>
     condition === ranged ? interval !== undefined : fixed.includes(condition) && !path.folded.includes(condition.field);
   const remaining = conditions.filter((condition) => !isServed(condition));
-  if (((query as { maxRead?: unknown }).maxRead ?? Infinity) !== Infinity) {
+  if ((options.maxRead ?? Infinity) !== Infinity) {
     mustConfineCursor(keys, conditions, remaining, order);
   }
-  const filter = residualFilter(keys.encodings, remaining, options.filter);
+  const suspects = new Set<Condition>();
+  const filter = residualFilter(keys.encodings, remaining, options.filter, suspects);
   if (filter !== undefined) options.filter = filter;
   const values = fixed.map((condition) => (condition as { readonly value: IndexValue }).value);
-  const { index } = path;
-  if (index === undefined) {
-    return { index, range: {}, options: Object.assign(options, keyBoundsOf(keys.form, values, interval)) };
-  }
-  try {
-    return { index, range: entryRangeOf(path, values, interval), options };
-  } catch (error) {
-    if (!(error instanceof RangeError)) throw error;
-    throw refusal(keys, 'where', ['the values of where are too long for a key', 'Limit their length']);
-  }
+  const served = interval && (ranged as Read['served']);
+  const hasTextKeys = path.index === undefined && keys.encodings.keyEncoding === 'utf8';
+  return { options, path, values, served, hasTextKeys, remaining, suspects };
 }
 
 function pathsOf(keys: CollectionKeys): readonly AccessPath<IndexReader>[] {
@@ -127,22 +195,28 @@ function mustConfineCursor(
   const ranged = conditions.filter(({ kind }) => kind === 'range').map(({ field }) => field);
   const fields = new Set([first, ...fieldsToDeclare(conditions, order), ...ranged]);
   throw refusal(keys, 'maxRead', [
-    `with maxRead, the cursor could name a row with another "${shownField(first)}". ${declaration([...fields])}`,
+    `with maxRead, the cursor could name a row with another "${shownField(first)}". ${declaration(keys, [...fields])}`,
     'Add it to the option indexes of define, before the other indexes. Or leave out maxRead',
   ]);
 }
 
 function missingOrder(keys: CollectionKeys, conditions: readonly Condition[], order: readonly string[]): Error {
   return refusal(keys, 'orderBy', [
-    `no index gives the order by ${order.map(shownField).join(', ')}. ${declaration(fieldsToDeclare(conditions, order))}`,
+    `no index gives the order by ${order.map(shownField).join(', ')}. ${declaration(keys, fieldsToDeclare(conditions, order))}`,
     'Add it to the option indexes of define. It may leave out the fields of where that not every query has',
   ]);
 }
 
-/** Returns the sentence of an error that names an index to declare. */
-function declaration(given: readonly string[]): string {
+/** Returns the sentence of an error that names an index to declare. The name is not that of a different index. */
+function declaration(keys: CollectionKeys, given: readonly string[]): string {
   const fields = given.map(shownField);
   const words = fields.flatMap((field) => field.match(/[\p{L}\p{N}]+/gu) ?? []);
-  const name = `by${words.map((word) => word.replace(/^./u, (first) => first.toUpperCase())).join('')}`;
+  const stem = `by${words.map((word) => word.replace(/^./u, (first) => first.toUpperCase())).join('')}`;
+  const others = [...keys.declared, ...keys.lastMaintained].filter(
+    (index) => !isSameShape(index, { name: index.name, fields: given, unique: index.unique }),
+  );
+  const taken = new Set(others.map((index) => index.name));
+  let name = stem;
+  for (let number = 2; taken.has(name); number++) name = `${stem}${number}`;
   return `Declare ${name}: ['${fields.join("', '")}']`;
 }

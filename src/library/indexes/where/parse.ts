@@ -26,6 +26,8 @@ const PATH = /^[^.]+(?:\.[^.]+)*$/;
 /** The number of characters of a field that an error shows. */
 const SHOWN_LENGTH = 100;
 const VALUE_HINT = 'Pass a string, a number, a bigint, a boolean, a date or bytes';
+/** It must not advise to drop the condition, because the missing value may be the tenant. */
+const UNDEFINED_HINT = 'Pass the value that the field must equal. Check that the request or the session supplies it';
 const RANGE_HINT = 'Give range at most one of gt and gte, and at most one of lt and lte, with values of one type';
 
 export function refusal(
@@ -41,7 +43,7 @@ export function refusal(
 /** Returns the name of a field for a message, with its control characters escaped. */
 export const shownField = (field: string): string => JSON.stringify(field.slice(0, SHOWN_LENGTH)).slice(1, -1);
 
-function badField(collection: Collection, field: string, [reason, hint]: Fault): NokvError {
+export function badField(collection: Collection, field: string, [reason, hint]: Fault): NokvError {
   return refusal(collection, 'where', [`the condition on "${shownField(field)}" ${reason}`, hint], field);
 }
 
@@ -133,7 +135,7 @@ function scalarOf(collection: Collection, field: string, given: unknown, isBound
 function faultOf(value: unknown, isBound: boolean): Fault | undefined {
   if (typeof value === 'string') return isUtf8Text(value) ? undefined : ['has half of a surrogate pair', VALUE_HINT];
   if (typeOf(value) !== undefined) return undefined;
-  if (value === undefined) return ['is undefined', 'Leave the field out to match any value, or pass isNull'];
+  if (value === undefined) return ['is undefined', UNDEFINED_HINT];
   if (value === null) {
     return ['is null', isBound ? 'Pass undefined for an open end' : 'Pass the export isNull to match a missing field'];
   }

@@ -36,11 +36,26 @@ const TYPE_EDGES: Readonly<Record<ScalarType, readonly [Edge, Edge]>> = {
   bytes: [before(EMPTY_BYTES), before([])],
 };
 
-function edgesOf({ type, lower, upper }: Interval): [start: Edge, end: Edge] {
+const TYPES = Object.keys(TYPE_EDGES) as ScalarType[];
+
+/** An interval whose open end may lie at the end of a later type. */
+export interface Span extends Interval {
+  readonly lastType?: ScalarType | undefined;
+}
+
+/** Returns the spans that together hold the values of all other types, but not null. */
+export function spansBeside(type: ScalarType): Span[] {
+  const at = TYPES.indexOf(type);
+  return [TYPES.slice(0, at), TYPES.slice(at + 1)].flatMap(([first, ...rest]) =>
+    first === undefined ? [] : [{ type: first, lastType: rest.at(-1) }],
+  );
+}
+
+function edgesOf({ type, lower, upper, lastType = type }: Span): [start: Edge, end: Edge] {
   const edgeOf = ({ value }: Bound, isBehind: boolean): Edge => ({ value: edgeValueOf(value, isBehind), isBehind });
   return [
     lower === undefined ? TYPE_EDGES[type][0] : edgeOf(lower, !lower.isInclusive),
-    upper === undefined ? TYPE_EDGES[type][1] : edgeOf(upper, upper.isInclusive),
+    upper === undefined ? TYPE_EDGES[lastType][1] : edgeOf(upper, upper.isInclusive),
   ];
 }
 
@@ -48,7 +63,7 @@ function edgesOf({ type, lower, upper }: Interval): [start: Edge, end: Edge] {
 export function entryRangeOf(
   path: AccessPath<unknown>,
   values: readonly IndexValue[],
-  interval: Interval | undefined,
+  interval: Span | undefined,
 ): ByteRange {
   const lead =
     path.folded.length === 0
@@ -68,7 +83,7 @@ export function entryRangeOf(
 export function keyBoundsOf(
   { key, keyEncoding }: RowForm,
   values: readonly IndexValue[],
-  interval: Interval | undefined,
+  interval: Span | undefined,
 ): Bounds<unknown> {
   if (values.length === 0 && interval === undefined) return {};
   if (typeof key !== 'string') {

@@ -44,8 +44,8 @@ export function isEqual(field: unknown, value: IndexValue): boolean {
   return typeOf(field) === typeOf(value) && compare(field as Scalar, value) === 0;
 }
 
-export function isWithin(field: unknown, { type, lower, upper }: Interval): boolean {
-  if (typeOf(field) !== type) return false;
+/** The field must have the type of the interval. */
+export function isWithin(field: unknown, { lower, upper }: Interval): boolean {
   if (lower !== undefined && compare(field as Scalar, lower.value) < (lower.isInclusive ? 0 : 1)) return false;
   return upper === undefined || compare(field as Scalar, upper.value) < (upper.isInclusive ? 1 : 0);
 }

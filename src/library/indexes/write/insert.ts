@@ -36,8 +36,9 @@ export function insertOf(
   if (result.issues) throw invalidRow(keys, undefined, result.issues);
   const key = ownKey.of(result.value);
   const bytes = encodedRow(keys, key, result.value);
+  const write = writeOf(keys, key, new EncodedValue(bytes), { ...options, ifAbsent: true }, WRITE_NAMES.put);
   return {
-    write: writeOf(keys, key, new EncodedValue(bytes), { ...options, ifAbsent: true }, WRITE_NAMES.put),
+    write: Object.assign(write, { isInsert: true }),
     // A decoded value may share its bytes, and the caller may change it while the write waits.
     row: keys.format.valueFromPart(bytes, 0, bytes.length, key),
   };

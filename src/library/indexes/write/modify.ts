@@ -5,6 +5,7 @@ import type { Awaitable } from '../../../base/awaitable.js';
 import type { ModifiedRow, NewExpiry } from '../../../engine/concurrency/modify.js';
 import type { CollectionKeys } from '../collection-keys.js';
 import { copied } from '../copied-argument.js';
+import { checkKey } from '../key-arguments.js';
 import { encodedRow } from '../schema/encoded-row.js';
 import { modifiedOutput } from '../schema/modified-output.js';
 import { EncodedValue } from './writes.js';
@@ -23,6 +24,7 @@ const AS_BYTES = { valueEncoding: 'bytes' } as const;
  */
 export function modifiedRow(keys: CollectionKeys, given: unknown): ModifiedRow<View> {
   const { format, schema } = keys;
+  checkKey(keys, given);
   const key = copied(given);
   const decode = (bytes: Uint8Array): unknown => format.valueFrom(bytes, key);
   return {

@@ -27,6 +27,7 @@ import {
   unindexable,
 } from '../format/entries.js';
 import type { Expiry, ReadRow, RowAccess } from '../host.js';
+import { explainInsert } from '../index-errors.js';
 import { ArrayLoad, hasEach } from './array-load.js';
 import { hasRange, withoutRanges } from './range-deletes.js';
 import { type Change, RowClaims } from './row-claims.js';
@@ -274,6 +275,7 @@ export class IndexedRowWriter {
       if (write.condition === undefined || holds(write.condition, this.#stateOf(write))) continue;
       const error = unmetCondition(write.key, write.condition);
       new UsedFormats().add(this.#keys.format).decodeKeyOf(error);
+      if (write.isInsert === true) explainInsert(this.#keys, write.key, error);
       return error;
     }
     return undefined;

@@ -10,6 +10,7 @@ import { rangeToDelete } from '../../../engine/requests.js';
 import { writeOptions } from '../../encoding/call-options.js';
 import type { CollectionKeys } from '../collection-keys.js';
 import type { Expiry } from '../host.js';
+import { checkKey, checkPut, checkRange } from '../key-arguments.js';
 import { encodedRow } from '../schema/encoded-row.js';
 import { invalidRow, validate } from '../schema/validate.js';
 
@@ -25,6 +26,8 @@ export interface Write {
   readonly expiry: Expiry | undefined;
   readonly keepsExpiry: boolean;
   readonly condition: ReturnType<typeof conditionOf>;
+  /** True if the condition is that of an `insert`. It only changes the error, and is not sent to another process. */
+  readonly isInsert?: boolean;
 }
 
 /** A batch for several defined collections, or for defined and plain ones. It owns its keys and values. */
@@ -84,6 +87,8 @@ export function writeOf(
   names: ReadonlySet<string>,
 ): Write {
   const { format, host } = keys;
+  if (value === DELETED) checkKey(keys, key);
+  else checkPut(keys, key, value);
   const stored = format.pooledKeyOf(key);
   if (stored.length > KEY_BYTES_MAX) {
     throw rangeError(`Cannot use key: with its collection, it exceeds ${KEY_BYTES_MAX} bytes`);
@@ -116,7 +121,9 @@ export const rangeWrite = (start: Buffer, end: Buffer): Write => ({
 });
 
 /** Returns the write of `deleteRange`. @throws TypeError; RangeError unless start < end */
-export function rangeWriteOf({ format }: CollectionKeys, start: unknown, end: unknown): Write {
+export function rangeWriteOf(keys: CollectionKeys, start: unknown, end: unknown): Write {
+  checkRange(keys, { gte: start, lt: end });
+  const { format } = keys;
   const [from, to] = [format.pooledKeyOf(start), format.pooledKeyOf(end)];
   rangeToDelete(familyOf({}), from, to);
   return rangeWrite(from, to);
