@@ -3,9 +3,13 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import Del from '../../../src/commands/del.js';
 import Export from '../../../src/commands/export.js';
+import Get from '../../../src/commands/get.js';
 import Import from '../../../src/commands/import.js';
 import Put from '../../../src/commands/put.js';
+import type { DefinedRows } from '../../../src/library/indexes/defined-rows.js';
+import { STORED } from '../../conformance/forms.js';
 import { commandTarget, type Shape } from '../support/command-target.js';
 import { runInProcess, type Runnable } from '../support/in-process.js';
 
@@ -54,4 +58,16 @@ it.each<Shape>(['a workdir', 'a cluster'])('derive and check keys on %s', async 
     ['a', 'b'],
     [['2030-01-31T00:00:00.000Z']],
   ]);
+});
+
+it('read and delete a row whose key has a shape that the library refuses', async () => {
+  const { target, program } = await commandTarget('a workdir');
+  const run = (command: Runnable) => runInProcess(command, ['stray', '--collection', 'rooms', ...target]);
+  await program(async (db) => {
+    const { format } = ((await db.define('rooms', { key: ['tenant', 'id'] })) as unknown as DefinedRows).keys;
+    await db.put(format.pooledKeyOf('stray'), Buffer.from(format.valueOf({ id: 7 }, 'stray')), STORED);
+  });
+  expect(await run(Get)).toMatchObject({ status: 0, stdout: expect.stringContaining('7') as string });
+  expect(await run(Del)).toMatchObject({ status: 0 });
+  expect(await program(async (db) => (await db.define('rooms')).count())).toBe(0);
 });

@@ -41,7 +41,7 @@ export interface EmptyRead {
 export type Probe = (span: Span | undefined, filter: AnyFilter) => Promise<FoundPage<unknown, unknown> | undefined>;
 
 const BOUND_HINT = 'Convert the bound to the type of the field, for example with new Date(text) or Number(text)';
-const ARRAY_HINT = 'Declare an index with each on this field, and read that index by its name';
+const ARRAY_HINT = 'Declare an index with each on this field, and read that index by its name. Or use filter';
 
 /** @throws (rejects) NokvError NOKV_INVALID */
 export async function mustFitTypes(keys: CollectionKeys, read: EmptyRead, probe: Probe): Promise<void> {
