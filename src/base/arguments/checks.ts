@@ -178,6 +178,22 @@ export function rejectedWith(error: unknown): Promise<never> {
   return Promise.reject(isError(error) ? error : new Error(String(error)));
 }
 
+/**
+ * Refuses a flag that is no boolean. The text "false" from a URL would otherwise reverse a list, or make a scan decode
+ * values that it has not read. Like a null limit, a null flag counts as absent.
+ * @throws TypeError
+ */
+export function checkScanFlags({
+  reverse,
+  keysOnly,
+}: {
+  readonly reverse?: unknown;
+  readonly keysOnly?: unknown;
+}): void {
+  if (typeof (reverse ?? false) !== 'boolean') throw typeError('Cannot use options: reverse must be true or false');
+  if (typeof (keysOnly ?? false) !== 'boolean') throw typeError('Cannot use options: keysOnly must be true or false');
+}
+
 /** @throws RangeError */
 export function scanLimitOf(options: { readonly limit?: number | undefined }): number {
   const limit = options.limit ?? Number.POSITIVE_INFINITY;

@@ -52,6 +52,9 @@ export function checkNames(options: object, names: ReadonlySet<string>): void {
 
 function suggestionFor(name: string, names: ReadonlySet<string>): string {
   if (name === '0') return '; pass an object instead of an array';
+  if (name === 'where' || name === 'orderBy') {
+    return '; only find, count and live of a defined collection take it. Other calls and indexes take a prefix or bounds';
+  }
   // A condition is no typo. The name closest to `ifVersion` is `version`, which would write unconditionally.
   if (isConditional({ [name]: true })) {
     return '; only a put or del outside a transaction takes a condition. In a transaction, read the key with get or getEntry and compare';

@@ -3,7 +3,7 @@
  * rows.
  */
 
-import { scanLimitOf } from '../../base/arguments/checks.js';
+import { checkScanFlags, scanLimitOf } from '../../base/arguments/checks.js';
 import { familyOf } from '../../base/arguments/families.js';
 import type { Key } from '../../base/arguments/types.js';
 import type { Env } from '../../base/env.js';
@@ -184,6 +184,7 @@ export class RowReader {
   scan(options: ClusterScanOptions): ClusterScan {
     checkOptions(options, SCAN_NAMES);
     const family = familyOf(options);
+    checkScanFlags(options);
     const limit = scanLimitOf(options);
     if (this.#calls.isClosed) throw new ClosedError('scan', 'client');
     const { reverse: isReverse = false, keysOnly: isKeysOnly = false } = options;

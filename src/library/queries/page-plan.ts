@@ -3,6 +3,7 @@
  * cursor only ever narrows the range that the caller has given, so no cursor can reach a row outside it.
  */
 
+import { checkScanFlags } from '../../base/arguments/checks.js';
 import { checkObject } from '../../base/arguments/early-checks.js';
 import { familyOf } from '../../base/arguments/families.js';
 import { rangeError } from '../../base/errors.js';
@@ -44,6 +45,7 @@ export function planPage(format: RowFormat, options: object = {}): PagePlan {
     throw rangeError(`Cannot read page: limit must be an integer from 1 to ${PAGE_ROWS_MAX}`);
   }
   const scan: StoredScan = rangeOptions(format, others);
+  checkScanFlags(scan);
   scan.limit = limit + 1;
   const isReverse = Boolean(scan.reverse);
   const plan = { family: familyOf(scan), prefix: format.prefix, isReverse, limit, scan, isRoot: format.isRoot };

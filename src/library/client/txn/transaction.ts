@@ -11,7 +11,15 @@
  * A transaction that has read no stored row depends on none, so its commit is a blind write that cannot conflict.
  */
 
-import { checkKeys, durabilityOf, expiryOf, isLimit, keepsExpiry, valueBytes } from '../../../base/arguments/checks.js';
+import {
+  checkKeys,
+  checkScanFlags,
+  durabilityOf,
+  expiryOf,
+  isLimit,
+  keepsExpiry,
+  valueBytes,
+} from '../../../base/arguments/checks.js';
 import { familyOf } from '../../../base/arguments/families.js';
 import { NAMES } from '../../../base/arguments/option-names.js';
 import type { Caller, StrayWrites } from '../../../base/arguments/stray-writes.js';
@@ -485,6 +493,7 @@ export class ClusterTransaction {
     this.#mustBeOpen('scan');
     checkOptions(options, SCAN_NAMES);
     const family = familyOf(options);
+    checkScanFlags(options);
     const { limit = Number.POSITIVE_INFINITY, reverse = false, keysOnly = false } = options;
     if (!isLimit(limit)) throw rangeError('Cannot scan: limit must be an integer from 0');
     const range = keyRangeOf(options);

@@ -3,7 +3,7 @@
  * entries.
  */
 
-import { scanLimitOf } from '../../../base/arguments/checks.js';
+import { checkScanFlags, scanLimitOf } from '../../../base/arguments/checks.js';
 import { checkCallbacks } from '../../../base/arguments/early-checks.js';
 import { checkNames } from '../../../base/arguments/option-names.js';
 import { andThen, type Awaitable } from '../../../base/awaitable.js';
@@ -74,6 +74,7 @@ export class IndexRange {
 
   /** @throws RangeError */
   constructor(keys: CollectionKeys, { bounds, options, snapshot }: Selection, checks: Checks) {
+    checkScanFlags(options);
     const { limit: _, ...range } = options;
     this.#keys = keys;
     this.#checks = checks;
