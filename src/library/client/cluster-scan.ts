@@ -62,7 +62,7 @@ export class ClusterScan implements AsyncIterable<Row> {
   /** The scan reads nothing before this promise has resolved, and fails with its error. @internal */
   precondition: Promise<void> | undefined = undefined;
   /** Runs when the first page has arrived. The scan returns no row until a call has succeeded. @internal */
-  confirm: (() => Promise<void>) | undefined = undefined;
+  confirm: ((hasRow: boolean) => Promise<void>) | undefined = undefined;
   readonly #run: (call: ScanCall) => Promise<Result>;
   readonly #plan: ScanPlan;
   /** The keys after the current page, or undefined if that page is the last one. */
@@ -239,7 +239,7 @@ export class ClusterScan implements AsyncIterable<Row> {
     // version.
     if (this.#snapshot === undefined || this.#snapshot.version === 0) this.#snapshot = page.at;
     this.#hasSnapshot = true;
-    if (this.confirm !== undefined) await this.confirm();
+    if (this.confirm !== undefined) await this.confirm(page.rows.length > 0);
     this.confirm = undefined;
     const { isReverse, family } = this.#plan;
     const mayHide =

@@ -64,7 +64,7 @@ export class LoneTransaction implements StandIn {
   #failure: unknown = undefined;
 
   static {
-    const rare = ['getMany', 'visitRows', 'visitRange', 'startTtlsAtCommit', 'rollback'] as const;
+    const rare = ['get', 'getMany', 'scan', 'visitRows', 'visitRange', 'startTtlsAtCommit', 'rollback'] as const;
     forwardMethods(this, rare, (self) => self.#promoted());
   }
 

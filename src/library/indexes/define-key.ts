@@ -4,7 +4,7 @@ import { OWN_SYNC } from '../../base/arguments/checks.js';
 import { NokvError } from '../../base/errors.js';
 import { CollectionKeys } from './collection-keys.js';
 import { type Definition, encodeDefinition, type RowForm } from './format/definition.js';
-import { isSameKey, type KeyFields, mustHoldKey, otherKey, shownKeyFields } from './format/row-key.js';
+import { isSameKey, type KeyFields, MOVING_ROWS, mustHoldKey, otherKey, shownKeyFields } from './format/row-key.js';
 import type { IndexHost } from './host.js';
 import { hasRows } from './maintenance/steps.js';
 
@@ -51,7 +51,7 @@ export async function withKey(
       const reason = `it has rows, so adding the key ${shownKeyFields(key)} needs a higher version`;
       throw new NokvError('NOKV_INVALID', `Cannot define collection "${name}": ${reason}`, {
         details: { collection: name, option: 'key' },
-        hint: 'Raise the option version, and give an upgrade function that sets the fields of the key',
+        hint: `Raise the option version, and give an upgrade function that copies the key of each row into its fields. ${MOVING_ROWS}`,
       });
     }
     transaction.put(keys.definitionKey, encodeDefinition({ ...now, key }));

@@ -1,8 +1,8 @@
-/** Implements the options `version` and `upgrade` of `define`. The folder `upgrade` loads only if rows must change. */
+/** Implements the options `version` and `upgrade` of `define`. */
 
 import { NokvError, rangeError, typeError } from '../../base/errors.js';
 import type { ByteRow } from '../queries/row-source.js';
-import type { CollectionKeys, CollectionLayout } from './collection-keys.js';
+import { type CollectionKeys, type CollectionLayout, joined } from './collection-keys.js';
 import { olderReleaseOf } from './define-key.js';
 import type { Definition, RowForm } from './format/definition.js';
 import { otherVersion, versionOf } from './format/row-version.js';
@@ -10,6 +10,7 @@ import type { IndexHost } from './host.js';
 import { isCausedByRow } from './maintenance/backfill.js';
 import type { AnyDefineOptions } from './types.js';
 import { RowUpgrader } from './upgrade/row-upgrader.js';
+import { Trial, type TriedState } from './upgrade/trial.js';
 import { upgrade, type VersionRequest } from './upgrade/upgrade.js';
 
 /** Validates both options, and returns the version as a definition stores it. @throws TypeError, RangeError */
@@ -48,23 +49,21 @@ export async function mustAllowVersion(host: IndexHost, collection: string, vers
 /**
  * Returns a function that tries the upgrade of a row that is about to be adopted, or undefined for version 1. An
  * adoption shuts out the program that uses the plain collection, so the trial after it comes too late for that program.
- * @throws NokvError NOKV_INVALID for a missing upgrade function. The result throws it for a refused row.
+ * @throws NokvError NOKV_INVALID for a missing upgrade function. The result rejects with it for a refused row.
  */
 export function adoptionTrial(
-  { host, name, form }: CollectionKeys,
-  options: AnyDefineOptions,
-): ((row: ByteRow) => void) | undefined {
+  keys: CollectionKeys,
+  definition: Definition,
+  { options, shapes }: Pick<VersionRequest, 'options' | 'shapes'>,
+): ((row: ByteRow) => Promise<void>) | undefined {
+  const { host, name, form, plainPrefix, format } = keys;
   const version = versionOf(options);
   if (version === 1) return undefined;
   const state = 'No row has moved, so the program that uses the plain collection still works.';
-  const upgrader = new RowUpgrader(host, name, 1, { ...form, version }, options, state);
-  return (row) => {
-    try {
-      upgrader.valueOf(row);
-    } catch (error) {
-      throw upgrader.failure(row.key, error, `${state} Correct the upgrade function or the row, and call define again`);
-    }
-  };
+  const trial = new Trial(new RowUpgrader(host, name, 1, { ...form, version }, options, state), definition, shapes);
+  const plainKeyOf = (stored: Uint8Array): Buffer => joined(plainPrefix, stored.subarray(format.prefix.length));
+  const plain: TriedState = { versionOf: () => 1, getMany: (stored) => host.store.getMany(stored.map(plainKeyOf)) };
+  return (row) => trial.tryRow(row, plain);
 }
 
 /**

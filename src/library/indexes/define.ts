@@ -56,7 +56,7 @@ export async function define(host: IndexHost, name: string, options: AnyDefineOp
     await mustAllowKey(host, name, proposed.form);
     if (definition.isAdopting) {
       const adopted = new CollectionKeys(host, name, { ...proposed.form, key: definition.key });
-      await mustBeAdoptable(adopted, options, adoptionTrial(proposed, options));
+      await mustBeAdoptable(adopted, options, adoptionTrial(proposed, definition, { options, shapes }));
     }
     definition = await proposed.transaction(async (transaction) => {
       const now = await inspect(proposed, transaction, request);
@@ -190,7 +190,7 @@ async function inspect(
 async function mustBeAdoptable(
   keys: CollectionKeys,
   options: AnyDefineOptions,
-  tryUpgrade: ((row: ByteRow) => void) | undefined,
+  tryUpgrade: ((row: ByteRow) => Promise<void>) | undefined,
 ): Promise<void> {
   const { plainPrefix: prefix } = keys;
   const format = BYTE_ROWS.with(keys.encodings, prefix);
@@ -206,7 +206,7 @@ async function mustBeAdoptable(
         throw rangeError(`Cannot adopt collection "${keys.name}": a stored key exceeds ${keyBytesMax} bytes`);
       }
       mustKeepKey(keys, key, value);
-      tryUpgrade?.({ key: keys.rowKey(key.subarray(prefix.length)), value });
+      if (tryUpgrade !== undefined) await tryUpgrade({ key: keys.rowKey(key.subarray(prefix.length)), value });
     }
   }
 }

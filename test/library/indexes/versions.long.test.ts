@@ -1,13 +1,22 @@
 /** The options `version` and `upgrade` of `define`, in every form of a database. */
 
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { z } from 'zod';
 import { VERSIONS } from '../../../src/base/features.js';
 import { MIB } from '../../../src/base/limits.js';
 import { CollectionLayout } from '../../../src/library/indexes/collection-keys.js';
 import type { AnyDefineOptions } from '../../../src/library/indexes/types.js';
 import type { Database, DefinedCollection } from '../../../src/library/types/database.js';
-import { type Form, type FormName, startClusterForm, startEmbedded, storedKey } from '../../conformance/forms.js';
+import { MachineClock } from '../../../src/tools/sim/world/machine-clock.js';
+import {
+  type Form,
+  type FormName,
+  type FormOptions,
+  startClusterForm,
+  startEmbedded,
+  storedKey,
+} from '../../conformance/forms.js';
+import { wrapMethod } from '../../support/patch.js';
 import { intercept } from '../client/support/intercept.js';
 import { ENCODINGS, keyAt } from './fixture.js';
 
@@ -52,17 +61,20 @@ function afterTrial(form: Form, count: number, write: () => Promise<void>): NonN
   };
 }
 
-function start(name: FormName): Promise<Form> {
-  if (name !== 'a cluster') return startEmbedded(name, { ownerVersion: VERSIONS.member.newest });
-  return startClusterForm({ cuts: ['\0r', '\0z'].map((part) => storedKey(['rows', part])) });
+function start(name: FormName, options?: FormOptions): Promise<Form> {
+  if (name !== 'a cluster') return startEmbedded(name, { ...options, ownerVersion: VERSIONS.member.newest });
+  return startClusterForm({ ...options, cuts: ['\0r', '\0z'].map((part) => storedKey(['rows', part])) });
 }
 
 describe.each(FORMS)('in %s', (name) => {
-  const test = (title: string, body: (form: Form) => Promise<void>): void =>
-    it(title, async () => {
-      const form = await start(name);
-      await form.settled(body(form));
-    });
+  const testWith =
+    (options: FormOptions) =>
+    (title: string, body: (form: Form) => Promise<void>): void =>
+      it(title, async () => {
+        const form = await start(name, options);
+        await form.settled(body(form));
+      });
+  const test = testWith({});
 
   test('an upgrade rewrites the rows, keeps expiry times, replaces the indexes and shows its progress', async (form) => {
     const old = await filled(form.db, 201);
@@ -252,6 +264,116 @@ describe.each(FORMS)('in %s', (name) => {
     expect(await valuesOf(await define(form.db, V3))).toEqual(centsOf(450, 1));
   });
 
+  test('a higher version that fails its trial leaves an unfinished upgrade to its own program', async ({ db }) => {
+    await filled(db, 201);
+    const second = { ...V2, schema: z.object({ cents: z.number(), priority: z.number().default(3) }) };
+    await interrupt(db, second);
+    // The first row has version 2, and the last one has version 1.
+    for (const cents of [0, 20_000]) {
+      const upgrade = { 2: toCents, 3: (row: Row) => (row['cents'] === cents ? undefined : row) };
+      await expect(define(db, { version: 3, upgrade })).rejects.toMatchObject({
+        details: { key: keyAt(cents / 100) },
+        hint: expect.stringContaining('The upgrade to version 2 is unfinished'),
+      });
+    }
+    expect(await valuesOf(await define(db, second))).toEqual(centsOf(201).map((row) => ({ ...row, priority: 3 })));
+  });
+
+  test('higher versions take over unfinished upgrades, and run each function once on each row', async ({ db }) => {
+    await filled(db, 450);
+    await interrupt(db, V2);
+    await interrupt(db, V2);
+    await interrupt(db, V3);
+    await expect(define(db, V2)).rejects.toMatchObject(OTHER_VERSION);
+    const upgrade = { ...V3.upgrade, 4: V3.upgrade[3] };
+    await interrupt(db, { version: 4, upgrade });
+    expect(await valuesOf(await define(db, { version: 4, upgrade }))).toEqual(centsOf(450, 2));
+  });
+
+  test('no expired row of the old version returns when the clocks are set back', async (form) => {
+    const old = await filled(form.db, 201);
+    // These rows lie before, within, between and after the steps. The schema would refuse them.
+    const expired = ['a', `${keyAt(7)}x`, `${keyAt(199)}x`, 'z'];
+    for (const key of expired) await old.put(key, { price: 'free' }, { ttlMs: 500 });
+    await form.advance(1500);
+    const second = { ...V2, schema: z.object({ cents: z.number() }) };
+    const rows = await define(form.db, second);
+    onTestFinished(
+      wrapMethod(MachineClock.prototype, 'nowMs', function (original) {
+        return original.call(this) - 60_000;
+      }),
+    );
+    await form.advance(1000);
+    expect(await valuesOf(rows)).toEqual(centsOf(201));
+    form.cutPower();
+    await form.start();
+    expect(await valuesOf(await define(form.db, second))).toEqual(centsOf(201));
+  });
+
+  const testStored = testWith({ isStored: true });
+  testStored('a handle of a dropped collection finds no rows, and refuses those without a definition', async (form) => {
+    const { db, advance } = form;
+    const old = await filled(db, 2);
+    const key = keyAt(0);
+    const watch = old.watch();
+    await advance(1000);
+    await old.drop();
+    expect([(await watch.next()).value?.type, (await watch.next()).value?.type]).toEqual(['del', 'del']);
+    const calls: Record<string, [read: (rows: Rows) => unknown, empty: unknown]> = {
+      get: [(rows) => rows.get(key), undefined],
+      getAsync: [(rows) => rows.getAsync(key), undefined],
+      getEntry: [(rows) => rows.getEntry(key), undefined],
+      getMany: [(rows) => rows.getMany([key]), [undefined]],
+      has: [(rows) => rows.has(key), false],
+      count: [(rows) => rows.count(), 0],
+      scan: [(rows) => rows.scan().take(1), []],
+      page: [valuesOf, []],
+      find: [async (rows) => (await rows.find({ where: { cents: 1 } })).rows, []],
+    };
+    for (const [call, [read, empty]] of Object.entries(calls)) {
+      calls[`${call} in a transaction`] = [() => old.transaction((txn) => read(txn as unknown as Rows)), empty];
+    }
+    const atSnapshot = async (): Promise<unknown> => {
+      using snapshot = await db.snapshot();
+      return await old.get(key, { snapshot });
+    };
+    calls['get at a snapshot'] = [atSnapshot, undefined];
+    for (const [call, [read, empty]] of Object.entries(calls)) expect(await read(old), call).toEqual(empty);
+
+    // An import writes the rows first, and the definition last.
+    await db.put(storedKey(['rows', '\0r'], key), '{"cents":1}');
+    await advance(1000);
+    const refused = { code: 'NOKV_NOT_FOUND', details: { collection: 'rows' } };
+    for (const [call, [read]] of Object.entries(calls)) {
+      expect(await failureOf(() => read(old)), call).toMatchObject(refused);
+    }
+    const afterMiss = old.transaction(async (txn) => [await txn.get('absent'), await txn.getEntry(key)]);
+    await expect(afterMiss).rejects.toMatchObject(refused);
+    const seen: Row[] = [];
+    await expect(old.modify(key, (row) => ({ seen: seen.push(row) }))).rejects.toMatchObject(refused);
+    await expect(old.live().next()).rejects.toMatchObject(refused);
+    const drain = async (): Promise<void> => {
+      for await (const change of watch) expect(change.type).not.toBe('put');
+    };
+    await expect(drain()).rejects.toMatchObject(refused);
+    expect(seen).toEqual([]);
+  });
+
+  test('the hints for another key name ways that work', async ({ db }) => {
+    const old = await define(db, { key: 'id' });
+    await old.insert({ id: 'a', email: 'a@x' });
+    const copy = { hint: expect.stringContaining('copy the rows to a new collection') };
+    await expect(define(db, { key: 'email' })).rejects.toMatchObject(copy);
+    await expect(define(db, { key: 'email', version: 2, upgrade: { 2: (row: Row) => row } })).rejects.toMatchObject(
+      copy,
+    );
+    const moved = await db.define<string, Row>('moved', { key: 'email' } as object);
+    for await (const { value } of old.scan()) await moved.insert(value);
+    expect(await moved.get('a@x')).toEqual({ id: 'a', email: 'a@x' });
+    const upgrade = { 2: ({ id, ...rest }: Row) => ({ ...rest, uid: id }) };
+    expect(await (await define(db, { key: 'uid', version: 2, upgrade })).get('a')).toEqual({ uid: 'a', email: 'a@x' });
+  });
+
   test('adopted rows have version 1, and a new collection needs no functions', async ({ db }) => {
     await db.collection('rows', ENCODINGS).put(keyAt(0), { price: 0 });
     expect(await valuesOf(await define(db, { ...V2, adopt: true }))).toEqual(centsOf(1));
@@ -260,11 +382,26 @@ describe.each(FORMS)('in %s', (name) => {
   });
 
   test('an adoption whose upgrade would fail leaves the plain collection alone', async ({ db }) => {
-    await db.collection('rows', ENCODINGS).put(keyAt(0), { price: 0 });
-    for (const options of [{ version: 2 }, { ...V2, key: 'id' }]) {
-      await expect(define(db, { ...options, adopt: true })).rejects.toMatchObject({ code: 'NOKV_INVALID' });
+    for (const i of [0, 1]) await db.collection('rows', ENCODINGS).put(keyAt(i), { price: 0 });
+    const indexes = { byCents: { fields: ['cents'], unique: true } };
+    const unindexable = { version: 2, upgrade: { 2: () => ({ cents: {} }) }, indexes };
+    for (const options of [{ version: 2 }, { ...V2, key: 'id' }, { ...V2, indexes }, unindexable]) {
+      await expect(define(db, { ...options, adopt: true })).rejects.toMatchObject({
+        code: 'NOKV_INVALID',
+        hint: expect.stringContaining('No row has moved'),
+      });
       expect(await db.collection('rows', ENCODINGS).get(keyAt(0))).toEqual({ price: 0 });
     }
+  });
+
+  test('an upgrade that fails once the adoption has begun does not promise the plain collection', async ({ db }) => {
+    const rows = Array.from({ length: 201 }, (_, i) => ({ type: 'put' as const, key: keyAt(i), value: { price: i } }));
+    await db.collection('rows', ENCODINGS).batch(rows);
+    await interrupt(db, { adopt: true });
+    const hinting = (text: string): object => ({ hint: expect.stringContaining(text) });
+    await expect(define(db, { adopt: true, version: 2 })).rejects.toMatchObject(hinting('adoption is unfinished'));
+    await expect(define(db, { ...V2, adopt: true, key: 'id' })).rejects.toMatchObject(hinting('have been adopted'));
+    expect(await (await define(db)).count()).toBe(201);
   });
 });
 
@@ -354,6 +491,25 @@ describe('a cluster', () => {
     gets = 0;
     await settled(Promise.all(Array.from({ length: 20 }, async (_, i) => rows.get(keyAt(i)))));
     expect(gets).toBeLessThanOrEqual(twenty + 3);
+  });
+
+  it('refuses a read of new rows whose definition is dropped before the check', async () => {
+    const { db, other, settled, advance } = await start('a cluster');
+    const scenario = async (): Promise<void> => {
+      const old = await filled(db, 1);
+      const rows = await define(other, V2);
+      const { promise: dropped, resolve } = Promise.withResolvers<void>();
+      const definitionKey = Buffer.from(storedKey(['rows', '\0z'], 'def'));
+      const restore = intercept((call, handle) =>
+        call.kind === 'get' && definitionKey.equals(call.keys[0]!) ? dropped.then(handle) : handle(),
+      );
+      const reads = [() => old.get(keyAt(0)), () => old.getEntry(keyAt(0)), () => old.scan().take(1)].map(failureOf);
+      await advance(100);
+      restore();
+      resolve(await rows.drop());
+      for (const failure of await Promise.all(reads)) expect(failure).toMatchObject({ code: 'NOKV_NOT_FOUND' });
+    };
+    await settled(scenario());
   });
 
   it('refuses a read that an upgrade overtakes', async () => {

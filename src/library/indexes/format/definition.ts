@@ -85,12 +85,23 @@ export interface Definition extends RowForm {
 
 /** The position of an unfinished upgrade. */
 export interface Upgrading {
-  /** The version of the rows that have not been rewritten. */
+  /** The version of the rows that no step has rewritten. */
   readonly from: number;
   /** The number of rewritten rows. */
   readonly rows: number;
   /** The key of the last rewritten row in Base64, without the prefix of the rows. */
   readonly after?: string | undefined;
+  /**
+   * The positions of the unfinished upgrades that this one has taken over, newest first. A row after `after` has the
+   * version of the first of them that has reached it, or else `from`.
+   */
+  readonly earlier?: readonly EarlierUpgrade[] | undefined;
+}
+
+export interface EarlierUpgrade {
+  readonly version: number;
+  /** The key of the last row that got this version, encoded like `Upgrading.after`. */
+  readonly last: string;
 }
 
 /** Chooses the oldest format that can hold the encoding and the indexes, whatever `definition.format` says. */
@@ -179,8 +190,18 @@ function hasValidVersion({ version, upgrading }: Partial<Definition>): boolean {
   if (version === undefined) return upgrading === undefined;
   if (!Number.isSafeInteger(version) || version < 2) return false;
   if (upgrading === undefined) return true;
-  const { from = 0, rows, after = '' } = Object(upgrading) as Partial<Upgrading>;
-  return [from, rows].every(Number.isSafeInteger) && from >= 1 && from < version && typeof after === 'string';
+  const { from = 0, rows, after = '', earlier = [] } = Object(upgrading) as Partial<Upgrading>;
+  const isEarlier = (item: unknown): boolean => {
+    const { version: reached = 0, last } = Object(item) as Partial<EarlierUpgrade>;
+    return Number.isSafeInteger(reached) && reached > from && reached < version && typeof last === 'string';
+  };
+  return (
+    [from, rows].every(Number.isSafeInteger) &&
+    from >= 1 &&
+    from < version &&
+    typeof after === 'string' &&
+    isListOf(earlier, isEarlier)
+  );
 }
 
 function isIndex({ name, id, previousId = 0, fields, unique, state }: Partial<StoredIndex>): boolean {

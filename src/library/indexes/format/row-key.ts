@@ -150,12 +150,16 @@ export function mustHoldKey(collection: string, { keyEncoding, key }: RowForm): 
   });
 }
 
+/** Ends the hints about a change of the option `key`. */
+export const MOVING_ROWS =
+  'An upgrade never moves a row to another key. For that, copy the rows to a new collection (docs/guides/versions.md)';
+
 /** Returns the error for a handle whose key is not the stored one. */
 export function otherKey(collection: string, stored: RowForm['key']): NokvError {
   const reason = `it is defined ${stored === undefined ? 'without a key' : `with the key ${shownKeyFields(stored)}`}`;
   return new NokvError('NOKV_INVALID', `Cannot use collection "${collection}": ${reason}`, {
     details: { collection, option: 'key' },
-    hint: 'Call define with the stored key, or without the option key. Another key needs a higher version',
+    hint: `Call define with the stored key, or without the option key. To rename a field of the key, raise the version. ${MOVING_ROWS}`,
   });
 }
 

@@ -2,6 +2,7 @@
 
 import { checkCallbacks } from '../../../base/arguments/early-checks.js';
 import { checkNames } from '../../../base/arguments/option-names.js';
+import type { Awaitable } from '../../../base/awaitable.js';
 import { MIB } from '../../../base/limits.js';
 import type { ByteRow } from '../../queries/row-source.js';
 import type { ByteRange, ByteReads, IndexHost } from '../host.js';
@@ -71,12 +72,16 @@ export async function* stepsOf(
   }
 }
 
-export async function hasRows(reads: ByteReads, prefix: Uint8Array): Promise<boolean> {
-  const scan = reads.scan({ prefix, limit: 1, keysOnly: true });
+/** `at` may select a past state. */
+export function hasRows(reads: ByteReads, prefix: Uint8Array, at?: object): Awaitable<boolean> {
+  const scan = reads.scan({ prefix, limit: 1, keysOnly: true, ...at });
+  let first: Awaitable<ByteRow | undefined>;
   try {
-    return (await scan.next()) !== undefined;
+    first = scan.next();
+    if (first instanceof Promise) return first.finally(() => scan.close()).then((row) => row !== undefined);
+    return first !== undefined;
   } finally {
-    scan.close();
+    if (!(first instanceof Promise)) scan.close();
   }
 }
 

@@ -13,7 +13,7 @@ import type { Change, Watch } from '../../../base/rows/change.js';
 import { Backoff } from '../../../base/time/backoff.js';
 import { Poller } from '../../../base/time/poll.js';
 import type { CollectionKeys } from '../collection-keys.js';
-import { checkDefinition } from './definition-check.js';
+import { mustFitRows } from './definition-check.js';
 
 /** An embedded watch has a `position`, and a watch of a cluster counts its `responses`. */
 type StoredWatch = Watch & { readonly position?: string | undefined; readonly responses?: number };
@@ -34,8 +34,10 @@ export class CheckedWatch implements Watch {
   #lastToken: string | undefined;
   /** True while a change has arrived but has not been delivered, so that the token of the stored watch is too new. */
   #isHolding = false;
-  /** The number of the last response whose changes have passed. */
+  /** The number of the last response after which the definition has been read. */
   #checkedResponses: number | undefined;
+  /** The definition that has been read after the latest change arrived. */
+  #definition: Uint8Array | undefined;
   #isEnded = false;
   #refusal: NokvError | undefined;
   /** The latest call of `next` that has not settled. Later calls wait for it, which keeps the changes in order. */
@@ -92,8 +94,10 @@ export class CheckedWatch implements Watch {
     const { responses } = this.#watch;
     this.#isHolding = true;
     try {
-      if (this.#keys.host.isEmbedded) void checkDefinition(this.#keys);
-      else if (responses !== this.#checkedResponses && !(await this.#checkPatiently())) return DONE;
+      const { host, definitionKey } = this.#keys;
+      if (host.isEmbedded) this.#definition = host.store.get(definitionKey) as Uint8Array | undefined;
+      else if (responses !== this.#checkedResponses && !(await this.#readPatiently())) return DONE;
+      mustFitRows(this.#keys, this.#definition, step.value.type === 'put');
     } catch (error) {
       await this.return();
       throw error;
@@ -105,15 +109,15 @@ export class CheckedWatch implements Watch {
     return this.#mark === '' ? step : { done: false, value: { ...step.value, token: this.#mark + token } };
   }
 
-  /** A watch outlasts failovers, so its check must too. Resolves to false if the watch has ended meanwhile. */
-  async #checkPatiently(): Promise<boolean> {
-    const { env, open } = this.#keys.host;
+  /** A watch outlasts failovers, so this read must too. Resolves to false if the watch has ended meanwhile. */
+  async #readPatiently(): Promise<boolean> {
+    const { env, open, store } = this.#keys.host;
     const backoff = new Backoff(RETRY_MS_MIN, RETRY_MS_MAX, env.random);
     const poller = new Poller(env.clock, { delayMs: () => backoff.nextMs() });
     for (; !this.#isEnded; await poller.sleep()) {
       this.#signal?.throwIfAborted();
       try {
-        await checkDefinition(this.#keys);
+        this.#definition = await store.get(this.#keys.definitionKey);
         return !this.#isEnded;
       } catch (error) {
         if (open.isClosed) return false;

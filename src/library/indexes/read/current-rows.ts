@@ -17,7 +17,13 @@ import { handled } from '../cluster/deferred-scan.js';
 import type { CollectionKeys } from '../collection-keys.js';
 import type { DirectAccess, PlainView } from '../host.js';
 import { CheckedWatch } from './checked-watch.js';
-import { checkDefinition, LatestDefinition, mustFitRows, type RowsWithDefinition } from './definition-check.js';
+import {
+  checkDefinition,
+  LatestDefinition,
+  mustFitRows,
+  mustFitState,
+  type RowsWithDefinition,
+} from './definition-check.js';
 
 /** The options of a read that select a past state. */
 interface Past {
@@ -29,7 +35,7 @@ interface Past {
 
 /** The protected methods of a view that the checked view overrides. */
 interface OpenView extends PlainView {
-  openScan(options: object | undefined): { close(): void; confirm?: () => Promise<void> };
+  openScan(options: object | undefined): { close(): void; confirm?: (hasRow: boolean) => Promise<void> };
   countKeys(range: object | undefined, options: object | undefined): Promise<number>;
 }
 
@@ -145,7 +151,10 @@ function embeddedReads(keys: CollectionKeys, view: OpenView, direct: DirectAcces
   };
 }
 
-const isAboutRows = (error: unknown): boolean => hasCode(error, 'NOKV_FORMAT') || hasCode(error, 'NOKV_INVALID');
+const isAboutRows = (error: unknown): boolean =>
+  hasCode(error, 'NOKV_FORMAT') || hasCode(error, 'NOKV_INVALID') || hasCode(error, 'NOKV_NOT_FOUND');
+
+const isPresent = (row: unknown): boolean => row !== undefined;
 
 /** On a cluster, `getAsync` and `getManyAsync` call `get` and `getMany`. */
 function clusterReads(keys: CollectionKeys, view: OpenView): Partial<OpenView> {
@@ -155,27 +164,34 @@ function clusterReads(keys: CollectionKeys, view: OpenView): Partial<OpenView> {
    * Starts the check of a read, and returns a function that completes it once the read has taken its state. A read with
    * `staleMs` may fall back to the latest state, so both states must pass.
    */
-  const begin = (options: unknown): (() => Promise<void>) => {
+  const begin = (options: unknown): ((hasRow: boolean) => Promise<void>) => {
     const past = pastOf(options);
     let early = past && handled((async () => checkPast(past))());
-    return async () => {
+    return async (hasRow) => {
       const started = early;
       // A scan may be read again after a failure.
       early = undefined;
       if (past !== undefined) await (started ?? checkPast(past));
-      if (past === undefined || past.staleMs !== undefined) mustFitRows(keys, await latest.read());
+      if (past !== undefined && past.staleMs === undefined) return;
+      // A drop may have followed the read, so an empty collection proves nothing about a row that has been found.
+      const definition = await latest.read();
+      await (hasRow ? mustFitRows(keys, definition, true) : mustFitState(keys, definition, keys.host.store));
     };
   };
-  const checked = async <T>(read: () => T, options: unknown): Promise<Awaited<T>> => {
+  const checked = async <T>(
+    read: () => T,
+    options: unknown,
+    hasRow: (result: unknown) => boolean = isPresent,
+  ): Promise<Awaited<T>> => {
     const complete = begin(options);
     let result: Awaited<T>;
     try {
       result = await read();
     } catch (error) {
-      if (hasCode(error, 'NOKV_ENCODING')) await complete();
+      if (hasCode(error, 'NOKV_ENCODING')) await complete(true);
       throw error;
     }
-    await complete();
+    await complete(hasRow(result));
     return result;
   };
   const getMany = (given: unknown): Promise<unknown[]> => getRows(keys, given, (stored) => latest.withRows(stored));
@@ -183,10 +199,16 @@ function clusterReads(keys: CollectionKeys, view: OpenView): Partial<OpenView> {
     get: (key, options) =>
       options === undefined ? getMany([key]).then(([value]) => value) : checked(() => view.get(key, options), options),
     getMany: (given, options) =>
-      options === undefined ? getMany(given) : checked(() => view.getMany(given, options), options),
+      options === undefined
+        ? getMany(given)
+        : checked(
+            () => view.getMany(given, options),
+            options,
+            (rows) => (rows as unknown[]).some(isPresent),
+          ),
     getEntry: (key, options) => checked(() => view.getEntry(key, options), options),
-    has: (key, options) => checked(() => view.has(key, options), options),
-    countKeys: (range, options) => checked(() => view.countKeys(range, options), range),
+    has: (key, options) => checked(() => view.has(key, options), options, Boolean),
+    countKeys: (range, options) => checked(() => view.countKeys(range, options), range, Boolean),
     openScan: (options) => Object.assign(view.openScan(options), { confirm: begin(options) }),
   };
 }
@@ -200,6 +222,6 @@ export async function getRows(
   const { format } = keys;
   const wanted = checkKeys(given as readonly Key[]);
   const { values, definition } = await read(wanted.map((key) => format.keyOf(key) as Uint8Array));
-  mustFitRows(keys, definition);
+  mustFitRows(keys, definition, values.some(isPresent));
   return values.map((value, i) => value && format.valueFrom(value, wanted[i]));
 }

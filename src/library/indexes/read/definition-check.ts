@@ -9,15 +9,38 @@
 import { andThen, type Awaitable } from '../../../base/awaitable.js';
 import type { CollectionKeys, CollectionLayout } from '../collection-keys.js';
 import type { ByteReads } from '../host.js';
+import { hasRows } from '../maintenance/steps.js';
 
-/** A dropped collection has no definition, and reads find no rows in it. @throws as `indexesOf` */
-export function mustFitRows(keys: CollectionLayout, definition: Uint8Array | undefined): void {
-  if (definition !== undefined) keys.indexesOf(definition);
+/**
+ * Checks a read that knows whether it has found a row. A dropped collection has no definition, and reads that find no
+ * row in it pass. A row without a definition may have any version, because an import writes the definition last.
+ * @throws as `indexesOf`
+ */
+export function mustFitRows(keys: CollectionLayout, definition: Uint8Array | undefined, hasRow: boolean): void {
+  if (definition !== undefined || hasRow) keys.indexesOf(definition);
 }
 
-/** `at` has the options that select a past state. @throws (rejects) as `mustFitRows` */
+/**
+ * Checks any read, given the definition from `reads`. If that is absent, the collection must be empty. `at` has the
+ * options that select a past state. @throws (rejects) as `mustFitRows`
+ */
+export function mustFitState(
+  keys: CollectionLayout,
+  definition: Uint8Array | undefined,
+  reads: ByteReads,
+  at?: object,
+): Awaitable<void> {
+  if (definition !== undefined) return mustFitRows(keys, definition, true);
+  // Without a snapshot, the rows may belong to a collection that has been defined since the first read.
+  const checkAgain = (): Awaitable<void> =>
+    andThen(reads.get(keys.definitionKey, at), (bytes) => mustFitRows(keys, bytes, true));
+  return andThen(hasRows(reads, keys.format.prefix, at), (isFound) => (isFound ? checkAgain() : undefined));
+}
+
+/** Reads the definition for `mustFitState`. */
 export function checkDefinition(keys: CollectionKeys, at?: object): Awaitable<void> {
-  return andThen(keys.host.store.get(keys.definitionKey, at), (bytes) => mustFitRows(keys, bytes));
+  const { store } = keys.host;
+  return andThen(store.get(keys.definitionKey, at), (bytes) => mustFitState(keys, bytes, store, at));
 }
 
 export interface RowsWithDefinition {

@@ -20,8 +20,14 @@ export function checkedReads(scope: Scope, keys: CollectionKeys, view: DecodedRe
   };
   /** The first read of a cluster with one region takes the snapshot, so a separate check would cost a round trip. */
   const together = async (given: unknown): Promise<unknown[]> => {
-    const values = await getRows(keys, given, (stored) => readTogether(keys, scope.transaction, stored));
-    scope.noteChecked(keys);
+    let isDefined = false;
+    const values = await getRows(keys, given, async (stored) => {
+      const read = await readTogether(keys, scope.transaction, stored);
+      isDefined = read.definition !== undefined;
+      return read;
+    });
+    // Without a definition, this read has passed only because it has found no row. A later one may find some.
+    if (isDefined) scope.noteChecked(keys);
     return values;
   };
   const isSeparate = ([, options]: unknown[]): boolean =>

@@ -15,7 +15,7 @@ import type { CollectionKeys } from '../collection-keys.js';
 import { copied } from '../copied-argument.js';
 import type { ByteTransaction, IndexHost, ReadRow, RowAccess } from '../host.js';
 import type { PendingWrites } from '../open-collections.js';
-import { mustFitRows } from '../read/definition-check.js';
+import { mustFitRows, mustFitState } from '../read/definition-check.js';
 import { untilSettled, writesOf } from '../write/collection-writes.js';
 import { type ReadAhead, IndexedRowWriter } from '../write/row-writer.js';
 import type { Write } from '../write/writes.js';
@@ -170,7 +170,7 @@ export class Scope implements TransactionLayer {
    */
   async readAhead(keys: CollectionKeys, key: Buffer): Promise<ReadRow | undefined> {
     const [row, definition] = await this.transaction.getEntries([key, keys.definitionKey]);
-    mustFitRows(keys, definition?.value);
+    mustFitRows(keys, definition?.value, row !== undefined);
     this.#ahead = { key, row, definition: definition?.value };
     // A decoded value may share these bytes, and the caller may change it in place.
     return row && { ...row, value: Buffer.from(row.value) };
@@ -178,14 +178,13 @@ export class Scope implements TransactionLayer {
 
   /**
    * Checks once that the rows of the snapshot have the form of a handle. The read that follows in an ended transaction
-   * reports that itself. @throws (rejects on a cluster) as `mustFitRows`
+   * reports that itself. @throws (rejects on a cluster) as `mustFitState`
    */
   checkRows(keys: CollectionKeys): Awaitable<void> {
     if (this.hasChecked(keys) || !this.transaction.isOpen) return this.#checks?.get(keys);
-    const checking = andThen(this.transaction.getEntry(keys.definitionKey), (found) => {
-      mustFitRows(keys, found?.value);
-      this.noteChecked(keys);
-    });
+    const checking = andThen(this.transaction.getEntry(keys.definitionKey), (found) =>
+      andThen(mustFitState(keys, found?.value, this.transaction), () => this.noteChecked(keys)),
+    );
     if (!(checking instanceof Promise)) return undefined;
     (this.#checks ??= new Map()).set(keys, checking);
     checking.catch(() => this.#checks?.delete(keys));

@@ -7,7 +7,7 @@ import type { ByteRow } from '../../queries/row-source.js';
 import { CollectionKeys } from '../collection-keys.js';
 import type { RowForm } from '../format/definition.js';
 import { indexedValue } from '../format/entries.js';
-import { RowKey } from '../format/row-key.js';
+import { MOVING_ROWS, RowKey } from '../format/row-key.js';
 import { keyDetail } from '../format/row-layout.js';
 import { versionOf } from '../format/row-version.js';
 import type { IndexHost } from '../host.js';
@@ -16,13 +16,18 @@ import { invalidRow, validate } from '../schema/validate.js';
 import type { AnyDefineOptions, UpgradeFunction } from '../types.js';
 
 export class RowUpgrader {
-  /** The collection in its new form. It has the schema only if the new version is that of the program. */
+  /** The collection in its new form, with the schema of the program. */
   readonly keys: CollectionKeys;
+  /** A sentence for hints, which says what the collection is left with if the upgrade stops. */
+  readonly #state: string;
+  readonly #from: number;
   readonly #functions: UpgradeFunction[] = [];
   readonly #key: RowKey | undefined;
+  /** The last error that `#key` has raised. */
+  #keyRefusal: NokvError | undefined;
 
   /**
-   * `state` is a sentence for hints, which says what the collection is left with if the upgrade stops.
+   * `from` is the lowest version that a row may have, and `form` has the version of the program.
    * @throws NokvError NOKV_INVALID if the program lacks a function between the version `from` and that of `form`
    */
   constructor(host: IndexHost, name: string, from: number, form: RowForm, options: AnyDefineOptions, state: string) {
@@ -38,30 +43,35 @@ export class RowUpgrader {
       }
       this.#functions.push(fn);
     }
-    this.keys = new CollectionKeys(host, name, form, version === versionOf(options) ? options.schema : undefined);
+    this.keys = new CollectionKeys(host, name, form, options.schema);
+    this.#state = state;
+    this.#from = from;
     this.#key = form.key === undefined ? undefined : new RowKey(this.keys, form.key);
   }
 
-  /** Returns the new stored value. @throws the error of a function, of the schema, of the encoding or of the key */
-  valueOf({ key: stored, value }: ByteRow): Uint8Array {
+  /**
+   * Returns the new stored value of a row that has `version`.
+   * @throws the error of a function, of the schema, of the encoding or of the key
+   */
+  valueOf({ key: stored, value }: ByteRow, version: number): Uint8Array {
     const { keys } = this;
     const { format, schema } = keys;
     // A function may change its arguments in place, and decoded values may share their bytes with the stored ones.
     const keyOf = (): unknown => format.keyFromPart(stored, stored.length);
     const key = keyOf();
     let row = format.valueFromPart(value, 0, value.length, key);
-    for (const fn of this.#functions) row = mustBeRow(fn(row, keyOf()));
+    for (const fn of this.#functions.slice(version - this.#from)) row = mustBeRow(fn(row, keyOf()));
     const result = schema && validate(schema, row);
     if (result?.issues) throw invalidRow(keys, key, result.issues);
     const bytes = encodedRow(keys, key, result === undefined ? row : result.value);
     if (bytes.length > VALUE_BYTES_MAX) throw new RangeError(`the new row exceeds ${VALUE_BYTES_MAX} bytes`);
     const refusal = this.#key?.refusalOf(stored, indexedValue(keys, bytes));
-    if (refusal !== undefined) throw refusal;
+    if (refusal !== undefined) throw (this.#keyRefusal = refusal);
     return bytes;
   }
 
-  /** Returns the error of `define` for a row that has stopped the upgrade. */
-  failure(stored: Uint8Array, cause: unknown, hint: string): NokvError {
+  /** Returns the error of `define` for a row that has stopped the upgrade. `fix` says how to go on. */
+  failure(stored: Uint8Array, cause: unknown, fix: string): NokvError {
     const { keys } = this;
     const version = versionOf(keys.form);
     const what = `Cannot upgrade key ${keys.shownKey(stored)} of collection "${keys.name}" to version ${version}`;
@@ -69,7 +79,7 @@ export class RowUpgrader {
     const known = cause instanceof NokvError ? cause.details : {};
     return new NokvError('NOKV_INVALID', `${what}: ${reason}`, {
       details: { ...known, collection: keys.name, key: keyDetail(keys, stored), version },
-      hint,
+      hint: `${this.#state} ${fix}${cause !== undefined && cause === this.#keyRefusal ? `. ${MOVING_ROWS}` : ''}`,
       cause,
     });
   }

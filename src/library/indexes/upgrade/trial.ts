@@ -9,19 +9,30 @@ import type { ByteRow } from '../../queries/row-source.js';
 import { idOf, type LiveIndex } from '../collection-keys.js';
 import { decodeDefinition, type Definition, encodeDefinition, type IndexShape } from '../format/definition.js';
 import { addEntries, duplicate, type Entry, indexedValue, unindexable } from '../format/entries.js';
-import { isSameVersion, versionOf } from '../format/row-version.js';
+import { versionOf } from '../format/row-version.js';
 import type { ByteReads } from '../host.js';
 import { readStep } from '../maintenance/steps.js';
 import type { StepOptions } from '../types.js';
+import { lowestVersionOf, rowVersionsOf } from './position.js';
 import type { RowUpgrader } from './row-upgrader.js';
 
 /** The memory for the unique values of earlier rows. Beyond it, only the backfill finds some of the duplicates. */
 const CLAIM_BYTES_MAX = 64 * MIB;
 const BYTES_PER_CLAIM = 96;
 
-/** True if the stored definition still describes the rows that a trial of `tried` has read. */
+/** What a trial needs of the state in which it has found a row. */
+export interface TriedState {
+  readonly versionOf: (stored: Uint8Array) => number;
+  /** Reads rows from one snapshot. */
+  readonly getMany: ByteReads['getMany'];
+}
+
+/** True if a trial of `tried` still holds for the stored definition. An unfinished upgrade may have advanced since. */
 export const isStillTried = (now: Definition | undefined, tried: Definition): now is Definition =>
-  now !== undefined && now.generation === tried.generation && isSameVersion(now, tried);
+  now !== undefined &&
+  now.generation === tried.generation &&
+  versionOf(now) === versionOf(tried) &&
+  lowestVersionOf(now) >= lowestVersionOf(tried);
 
 export class Trial {
   readonly #upgrader: RowUpgrader;
@@ -36,11 +47,13 @@ export class Trial {
     this.#old = old;
     const { keys } = upgrader;
     const indexes = shapes.map((shape, id) => ({ ...shape, id, state: 'ready' as const }));
-    this.#indexes = keys.indexesOf(encodeDefinition({ ...old, ...keys.form, indexes, isAdopting: false }));
+    this.#indexes = keys.indexesOf(
+      encodeDefinition({ ...old, ...keys.form, indexes, isAdopting: false, upgrading: undefined }),
+    );
   }
 
   /**
-   * Resolves early if another program has begun an upgrade.
+   * Resolves early if another program has stored a higher version.
    * @throws (rejects) NokvError NOKV_INVALID, which names the first refused row
    */
   async run({ signal, onProgress }: StepOptions): Promise<void> {
@@ -52,9 +65,11 @@ export class Trial {
       const from = after;
       const step = await keys.read(async (reads) => {
         const bytes = await reads.get(keys.definitionKey);
-        if (!isStillTried(bytes && decodeDefinition(bytes, keys.name), this.#old)) return undefined;
+        const now = bytes && decodeDefinition(bytes, keys.name);
+        if (!isStillTried(now, this.#old)) return undefined;
+        const state: TriedState = { versionOf: rowVersionsOf(keys, now), getMany: (stored) => reads.getMany(stored) };
         const read = await readStep(reads, { prefix: keys.format.prefix }, from);
-        for (const row of read.rows) await this.#try(reads, row);
+        for (const row of read.rows) await this.tryRow(row, state);
         return read;
       });
       if (step === undefined) return;
@@ -65,17 +80,21 @@ export class Trial {
     } while (after !== undefined);
   }
 
-  async #try(reads: ByteReads, row: ByteRow): Promise<void> {
+  /** @throws (rejects) NokvError NOKV_INVALID if the upgrade would fail at this row */
+  async tryRow(row: ByteRow, state: TriedState): Promise<void> {
     const id = idOf(row.key);
-    for (const { claim, index } of this.#entriesOf(row)) {
+    for (const { claim, index } of this.#entriesOf(row, state)) {
       if (claim === undefined) continue;
       const claimant = this.#claimants.get(claim) ?? id;
       if (claimant !== id) {
         // The old program may have moved the value from that row to this one, so only one snapshot proves a duplicate.
-        const key = Buffer.from(claimant, 'latin1');
-        const value = await reads.get(key);
-        if (value !== undefined && this.#entriesOf({ key, value }).some((entry) => entry.claim === claim)) {
-          throw this.#failure(row, duplicate(this.#upgrader.keys, index, row.key, key));
+        const other = Buffer.from(claimant, 'latin1');
+        const both = [other, row.key];
+        const values = await state.getMany(both);
+        const hasClaim = (key: Uint8Array, value: Uint8Array | undefined): boolean =>
+          value !== undefined && this.#entriesOf({ key, value }, state).some((entry) => entry.claim === claim);
+        if (both.every((key, i) => hasClaim(key, values[i]))) {
+          throw this.#failure(row, duplicate(this.#upgrader.keys, index, row.key, other));
         }
       }
       if (this.#claimBytes >= CLAIM_BYTES_MAX) continue;
@@ -85,11 +104,11 @@ export class Trial {
   }
 
   /** Upgrades a row, and returns its entries in the declared indexes. */
-  #entriesOf(row: ByteRow): Entry[] {
+  #entriesOf(row: ByteRow, state: TriedState): Entry[] {
     const { keys } = this.#upgrader;
     const entries: Entry[] = [];
     try {
-      const bytes = this.#upgrader.valueOf(row);
+      const bytes = this.#upgrader.valueOf(row, state.versionOf(row.key));
       const value = this.#indexes.length === 0 ? undefined : indexedValue(keys, bytes);
       for (const index of this.#indexes) {
         const fault = addEntries(entries, index, row.key, value);
@@ -102,11 +121,6 @@ export class Trial {
   }
 
   #failure({ key }: ByteRow, cause: unknown): Error {
-    const hint = `${untouched(this.#old)} Correct the upgrade function or the row, and call define again`;
-    return this.#upgrader.failure(key, cause, hint);
+    return this.#upgrader.failure(key, cause, 'Correct the upgrade function or the row, and call define again');
   }
 }
-
-/** Describes a collection whose upgrade has not begun, for hints. */
-export const untouched = (old: Definition): string =>
-  `The rows keep version ${versionOf(old)}, so the program with that version still works.`;

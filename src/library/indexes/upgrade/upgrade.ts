@@ -7,6 +7,10 @@
  * 3. Each step rewrites the next rows, and stores its position in the definition in the same transaction. Each row
  *    therefore changes exactly once, even if programs die or run the steps side by side.
  * 4. The last step removes `upgrading`.
+ *
+ * Only a program with the stored version runs steps, because only that program has the schema of that version. A
+ * program with a higher version takes an unfinished upgrade over: it begins with its own trial, and then rewrites each
+ * row from the version that the row has reached (position.ts).
  */
 
 import { OWN_SYNC } from '../../../base/arguments/checks.js';
@@ -24,11 +28,12 @@ import {
 import { mustHoldKey } from '../format/row-key.js';
 import { otherVersion, versionOf } from '../format/row-version.js';
 import type { ByteReads, ByteTransaction, IndexHost } from '../host.js';
-import { readStep, STEP_BYTES, STEP_ROWS } from '../maintenance/steps.js';
+import { readStep, STEP_BYTES, STEP_ROWS, type StepRow } from '../maintenance/steps.js';
 import type { AnyDefineOptions } from '../types.js';
 import { fixedExpiry } from '../write/writes.js';
+import { firstPosition, keyAtPosition, lowestVersionOf, positionOf, rowVersionsOf } from './position.js';
 import { RowUpgrader } from './row-upgrader.js';
-import { isStillTried, Trial, untouched } from './trial.js';
+import { isStillTried, Trial } from './trial.js';
 
 /** What a `define` demands of the rows. */
 export interface VersionRequest {
@@ -42,8 +47,8 @@ export interface VersionRequest {
 }
 
 /**
- * Returns the definition once all rows have the version of the request. It first finishes an upgrade to a lower version
- * that another program has begun. `mustAllow` refuses a new version while release 0.10.0 may take part.
+ * Returns the definition once all rows have the version of the request. `mustAllow` refuses a new version while release
+ * 0.10.0 may take part.
  * @throws (rejects) NokvError NOKV_INVALID for a missing function or a refused row; NOKV_FORMAT if another program has
  * stored a higher version; NOKV_READ_ONLY, NOKV_DENIED
  */
@@ -65,7 +70,7 @@ export async function upgrade(
         await keys.syncCommits();
         return now;
       }
-      now = await (now.upgrading === undefined ? begin(keys, now, request, mustAllow) : step(keys, options));
+      now = await (versionOf(now) < own ? begin(keys, now, request, mustAllow) : step(keys, options));
     }
   } catch (error) {
     // On a cluster, NOKV_READ_ONLY reports the failed disk of a store.
@@ -87,9 +92,11 @@ async function begin(
   { options, key = old.key, shapes, adopt }: VersionRequest,
   mustAllow: () => Promise<void>,
 ): Promise<Definition> {
-  const from = versionOf(old);
   const form = { ...keys.encodings, key, version: versionOf(options) };
-  const upgrader = new RowUpgrader(keys.host, keys.name, from, form, options, untouched(old));
+  const upgraderOf = (found: Definition): RowUpgrader =>
+    new RowUpgrader(keys.host, keys.name, lowestVersionOf(found), form, options, stateOf(found, options));
+  // A missing function must be reported before an adoption moves further rows.
+  upgraderOf(old);
   mustHoldKey(keys.name, form);
   await mustAllow();
   try {
@@ -98,20 +105,34 @@ async function begin(
     // Another program may have finished the adoption and begun the upgrade, which this program then continues.
     if (!hasCode(error, 'NOKV_FORMAT')) throw error;
     const now = await keys.read((reads) => readDefinition(keys, reads));
-    if (versionOf(now) === from) throw error;
+    if (versionOf(now) === versionOf(old)) throw error;
     return now;
   }
-  await new Trial(upgrader, old, shapes).run(options);
+  await new Trial(upgraderOf({ ...old, isAdopting: false }), old, shapes).run(options);
   // A process of release 0.10.0 may have joined during the trial.
   await mustAllow();
   return keys.transaction(async (transaction) => {
     const now = await readDefinition(keys, transaction);
     if (!isStillTried(now, old) || now.isAdopting) return now;
     const garbage = [...now.garbage, ...now.indexes.flatMap(idsOf)];
-    const next = { ...now, ...form, indexes: [], garbage, upgrading: { from, rows: 0 } };
+    const next = { ...now, ...form, indexes: [], garbage, upgrading: firstPosition(now) };
     transaction.put(keys.definitionKey, encodeDefinition(next));
     return next;
   }, OWN_SYNC);
+}
+
+/** Returns a sentence for hints, which says what programs can use a collection with this definition. */
+function stateOf(definition: Definition, options: AnyDefineOptions): string {
+  const version = versionOf(definition);
+  if (definition.upgrading !== undefined) {
+    const state = `The upgrade to version ${version} is unfinished, and no program can use the collection until it ends.`;
+    return version === versionOf(options) ? state : `${state} The program with that version can still finish it.`;
+  }
+  if (definition.isAdopting) return 'The adoption is unfinished, and no program can use the collection until it ends.';
+  if (options.adopt === true && version === 1) {
+    return 'The rows have been adopted, so a define with version 1 reaches them, but a plain collection does not.';
+  }
+  return `The rows keep version ${version}, so the program with that version still works.`;
 }
 
 /** Upgrades the next rows, and returns the definition that the step has stored or found. */
@@ -119,10 +140,9 @@ async function step(keys: CollectionKeys, options: AnyDefineOptions): Promise<De
   const { definition, rows } = await keys.transaction(async (transaction) => {
     const now = await readDefinition(keys, transaction);
     const { upgrading } = now;
-    if (upgrading === undefined || versionOf(now) > versionOf(options)) return { definition: now, rows: undefined };
-    const state = `The upgrade to version ${versionOf(now)} is unfinished, and no program can use the collection until it ends.`;
-    const upgrader = new RowUpgrader(keys.host, keys.name, upgrading.from, now, options, state);
-    const done = await rewriteRows(upgrader, upgrading, transaction, state);
+    if (upgrading === undefined || versionOf(now) !== versionOf(options)) return { definition: now, rows: undefined };
+    const upgrader = new RowUpgrader(keys.host, keys.name, upgrading.from, now, options, stateOf(now, options));
+    const done = await rewriteRows(upgrader, upgrading, rowVersionsOf(keys, now), transaction);
     const next = { ...now, upgrading: done.after === undefined ? undefined : done };
     transaction.put(keys.definitionKey, encodeDefinition(next));
     return { definition: next, rows: done.rows };
@@ -135,36 +155,42 @@ async function step(keys: CollectionKeys, options: AnyDefineOptions): Promise<De
 async function rewriteRows(
   upgrader: RowUpgrader,
   position: Upgrading,
+  versionOfRow: (stored: Uint8Array) => number,
   transaction: ByteTransaction,
-  state: string,
 ): Promise<Upgrading> {
   const { keys } = upgrader;
   const { prefix } = keys.format;
-  const after = position.after === undefined ? undefined : keys.rowKey(Buffer.from(position.after, 'base64'));
+  const after = position.after === undefined ? undefined : keyAtPosition(keys, position.after);
   const limit = keys.host.env.simulation?.knob('backfillRows', STEP_ROWS);
   const read = await readStep(transaction, { prefix }, after, { limit });
   let { last } = read;
-  let [count, bytes] = [0, 0];
-  for (const row of read.rows) {
+  const forRow = <T>(key: Uint8Array, work: () => T): T => {
     try {
-      const value = upgrader.valueOf(row);
-      // The new rows may be far larger than the old ones, by which `readStep` has bounded the step.
-      bytes += row.key.length + value.length;
-      if (bytes > STEP_BYTES && count > 0) {
-        last = read.rows[count - 1]?.key;
-        break;
-      }
-      transaction.put(row.key, value, fixedExpiry(row.expiresAt));
+      return work();
     } catch (error) {
       if (!transaction.isOpen) throw error;
       const fix =
         'Make the upgrade function accept this row, or delete the row with "nokv del". Then call define again';
-      throw upgrader.failure(row.key, error, `${state} ${fix}`);
+      throw upgrader.failure(key, error, fix);
     }
-    count++;
+  };
+  const rows: StepRow[] = [];
+  let bytes = 0;
+  for (const row of read.rows) {
+    const value = forRow(row.key, () => upgrader.valueOf(row, versionOfRow(row.key)));
+    // The new rows may be far larger than the old ones, by which `readStep` has bounded the step.
+    bytes += row.key.length + value.length;
+    if (bytes > STEP_BYTES && rows.length > 0) {
+      last = rows.at(-1)?.key;
+      break;
+    }
+    rows.push({ ...row, value });
   }
-  const next = last && Buffer.from(last.subarray(prefix.length)).toString('base64');
-  return { from: position.from, rows: position.rows + count, after: next };
+  // No read finds the expired rows of this range, but they would reappear with their old version if the clock of an
+  // embedded database were set back. The time of a cluster never goes back.
+  if (keys.host.isEmbedded) transaction.clear({ prefix, ...(after && { gt: after }), ...(last && { lte: last }) });
+  for (const { key, value, expiresAt } of rows) forRow(key, () => transaction.put(key, value, fixedExpiry(expiresAt)));
+  return { ...position, rows: position.rows + rows.length, after: last && positionOf(keys, last) };
 }
 
 function cannotWrite(collection: string, version: number, cause: unknown): NokvError {
