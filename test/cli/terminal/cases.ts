@@ -158,7 +158,8 @@ const checked = (name: string, args: string): Case => ({
   ...onCopy(name, args),
   after: [`check -w ${name}`],
 });
-const NOTHING = '--where city=none';
+/** No index serves this condition, so a search reads every row. */
+const NOTHING = '--where text=none';
 const SERVER = { leaves: ['new'], stops: /stopped/ };
 const ON_SHARED = { before: ['put k v --create -w new --options ../shared.toml'] };
 
