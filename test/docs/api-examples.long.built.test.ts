@@ -65,7 +65,7 @@ const SHARED_CALL = /^#+ ((Db|Transaction|Defined\w+|Index\w*|Lock|Election|Lead
 /** Follows the rule of docs/reference/api.md for a cluster: it awaits every read, and iterates with `for await`. */
 const awaited = (code: string): string =>
   code
-    .replaceAll(/\b\w+\.(get|getEntry|getMany|has|page|snapshot|scan\([^()]*\)\.take)\([^()]*\)/g, '(await $&)')
+    .replaceAll(/\b[\w.]+\.(get|getEntry|getMany|has|page|snapshot|scan\([^()]*\)\.take)\([^()]*\)/g, '(await $&)')
     .replaceAll(/for (?=\(.*\.scan\()/g, 'for await ')
     .replaceAll(/(?<!async )\(txn\) =>/g, 'async $&');
 

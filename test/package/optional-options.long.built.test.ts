@@ -12,6 +12,9 @@ const TYPES = join(ROOT, 'dist/types');
 /** These types are passed to the API too, but they are the data of an error, a change or a file, not options. */
 const DATA = /^(\w*Error(Init|Details)?|CorruptionDetails|\w*Change|Topology\w*)$/;
 
+/** A query refuses an undefined `where` or condition, because a missing value would otherwise widen it. */
+const REFUSING = /^(FieldQuery: readonly where\?|Where: )/;
+
 /** The declarations of `nokv/level` include these types of abstract-level. */
 const FOREIGN = /^(AbstractLevel|RangeOptions)/;
 const isForeign = (node: ts.Node): boolean =>
@@ -27,7 +30,8 @@ it('lets every optional option take undefined', () => {
   const options = { module: ts.ModuleKind.NodeNext, lib: ['lib.es2022.d.ts'], types: [] };
   const found = optionsWithoutUndefined(entries, options, (file) => file.includes('/dist/types/'));
   const names = found.filter((node) => !isForeign(node)).map((node) => [declarationOf(node), node.getText()] as const);
-  expect(names.filter(([owner]) => !DATA.test(owner)).map((name) => name.join(': '))).toEqual([]);
+  const ofOptions = names.filter(([owner]) => !DATA.test(owner)).map((name) => name.join(': '));
+  expect(ofOptions.filter((name) => !REFUSING.test(name))).toEqual([]);
   // The search does reach such properties.
   expect(names.map(([owner]) => owner)).toContain('Topology');
 });

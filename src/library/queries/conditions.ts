@@ -23,7 +23,7 @@ export interface FieldRange<T> {
   /** The name that `Object.prototype.toString` shows. */
   readonly [Symbol.toStringTag]: 'FieldRange';
   /** Carries the type of the bounds for the compiler. It is never set. */
-  readonly boundType?: T;
+  readonly boundType?: T | undefined;
 }
 
 /** The type of `isNull`. It is opaque, and valid only in `where`. */

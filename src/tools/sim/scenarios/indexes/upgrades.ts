@@ -11,11 +11,12 @@ import type { Prng } from '../../../../base/prng.js';
 import { type ClusterClient, connectWithEnv } from '../../../../library/client/index.js';
 import { collectionPrefix } from '../../../../library/encoding/collection-prefix.js';
 import { META_NAME, ROWS_NAME } from '../../../../library/indexes/format/layout.js';
+import type { Store } from '../../cluster.js';
 import { startCommitStorm } from '../../faults/commit-storm.js';
 import { Storm } from '../../faults/storm.js';
 import { attempt as attemptAny, isExpected, isNokvError, retryOn } from '../../retry.js';
 import type { Scenario, SimRun } from '../../run.js';
-import { Violation } from '../../violation.js';
+import { Violation, violationOf } from '../../violation.js';
 import { startReshaping } from '../../workloads/splitter.js';
 import { startCluster, STEP_MS_MAX } from '../backup/restores.js';
 import { drawIndexesPlan, type Role, runRoles } from './indexes.js';
@@ -28,6 +29,11 @@ const DEPLOY_EVERY_MS = 1500;
 const LANES = 3;
 /** A program goes on with its old version for up to this many refusals. */
 const REFUSALS_MAX = 20;
+
+/** The store that leads the rows at first, the delay of one reader's requests to it, and the pace of that reader. */
+const DISTANT_STORE = 2;
+const DISTANCE_MS = 300;
+const READ_EVERY_MS = 20;
 
 const partOf = (name: string): Uint8Array => [NAME, name].reduce(collectionPrefix, new Uint8Array(0));
 const CUTS = [partOf(META_NAME), ...['a08', 'a16'].map((key) => Buffer.concat([partOf(ROWS_NAME), Buffer.from(key)]))];
@@ -61,12 +67,17 @@ async function runUpgrades(run: SimRun): Promise<void> {
   if (plan.splitEveryMs > 0) {
     const splitting = run.startOperator('first-splits', async ({ env }, admin) => {
       for (const key of CUTS) await attemptAny(env, () => admin.split(key));
+      // The first split has created the second region, which has the definition.
+      for (const [i, region] of (await admin.regions()).entries()) {
+        await attemptAny(env, () => admin.lead(region, i === 1 ? 1 : DISTANT_STORE));
+      }
     });
     await run.until('the first splits do not end', STEP_MS_MAX, () => splitting.isDone);
   }
+  await run.call(host, STEP_MS_MAX, (env) => upgradeBesideDistantReader(run, env));
   const endUs = world.nowUs + plan.stormMs * 1000;
   const isOver = (): boolean => world.nowUs >= endUs;
-  const shared: Shared = { run, isOver, deployed: 1 };
+  const shared: Shared = { run, isOver, deployed: 2 };
   const roleOf = (name: string, work: typeof deploy): Role => ({
     machine: run.newMachine(name),
     work: (env, life) => work(shared, env, world.random(`${name}.${life}`)),
@@ -97,6 +108,39 @@ async function fill(run: SimRun, env: Env): Promise<void> {
   await insist(env, () =>
     program.accounts.batch(KEYS.map((key) => ({ type: 'put', key, value: program.newRow(key) }))),
   );
+}
+
+/**
+ * Upgrades to version 2 beside a reader of version 1 that is far from the rows and close to the definition. Its gets
+ * then reach the rows after the upgrade, although they were sent before it.
+ */
+async function upgradeBesideDistantReader(run: SimRun, env: Env): Promise<void> {
+  const { cluster, plan } = run;
+  const machine = run.newMachine('distant-reader');
+  const state = { sent: 0, isUpgraded: false };
+  const reader = run.start(machine, async (own) => {
+    const client = await connect(run, own);
+    const program = await insist(own, () => VersionedProgram.start(client, 1));
+    const get = async (): Promise<unknown> => program.see(await program.accounts.get(KEYS.at(-1) as string), 'a get');
+    await insist(own, get);
+    const { address } = (cluster.stores[DISTANT_STORE - 1] as Store).machine;
+    cluster.net.link(machine.address, address).options = { ...plan.link, delayUs: 1000 * DISTANCE_MS };
+    const gets: Promise<unknown>[] = [];
+    for (; !state.isUpgraded; state.sent++) {
+      const refused = (error: unknown): void => {
+        if (!isRefusal(error) && !isTolerated(error)) cluster.fail(violationOf(error, 'indexes', machine.name));
+      };
+      gets.push(get().catch(refused));
+      await own.clock.sleep(READ_EVERY_MS);
+    }
+    await Promise.all(gets);
+  });
+  const client = await connect(run, env);
+  while (state.sent === 0) await env.clock.sleep(READ_EVERY_MS);
+  await insist(env, () => VersionedProgram.start(client, 2));
+  state.isUpgraded = true;
+  while (!reader.isDone) await env.clock.sleep(READ_EVERY_MS);
+  machine.die({ kind: 'kill' });
 }
 
 /** Returns undefined after a fault, and if another program has stored a higher version meanwhile. */
