@@ -284,7 +284,7 @@ function testBufferedRangeDeletes(test: Test): void {
       expect(await txn.getMany(['c', 'd'])).toEqual([1, 2]);
       txn.clear({ gt: 'c', lte: 'p' });
       txn.put('h', 4);
-      expect(() => txn.clear({ prefix: undefined } as object)).toThrow(TypeError);
+      expect(() => txn.clear({ prefix: undefined })).toThrow(TypeError);
     });
     expect([await keysOf(db.scan()), await db.get('h')]).toEqual(['achuz', 4]);
     const refused = expect.objectContaining({ code: 'NOKV_READ_ONLY' }) as Error;

@@ -203,7 +203,7 @@ describe.each([false, true])('while an ingest is pending (multiProcess: %s)', (i
     await settled(db.put('b', '1'));
     const finish = await beginIngest('i');
     const earlier = [liveChanges, collect(slow), collect(db.watch({ after: first }))];
-    const later = [collect(db.watch()), collect(db.watch({ after: live.token as string }))];
+    const later = [collect(db.watch()), collect(db.watch({ after: live.token }))];
     await pass();
     expect([...earlier, ...later]).toEqual([['b=1'], ['b=1'], ['b=1'], [], []]);
     await finish(errno).catch(() => undefined);

@@ -90,7 +90,7 @@ describe('an idle watch whose last segment has expired', () => {
     await db.flush();
     await env.clock.run(2 * HOUR_MS);
     expect(db.parts.core.history.bytes).toBe(0);
-    if (how === 'is resumed') watch = db.watch({ after: watch.token as string });
+    if (how === 'is resumed') watch = db.watch({ after: watch.token });
     await db.batch(Array.from({ length: 1100 }, (_, i) => ({ type: 'put', key: `k${i}`, value: '' })));
     expect(await take(watch, 2)).toEqual(['k0=', 'k1=']);
     await db.close();

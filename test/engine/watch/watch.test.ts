@@ -57,7 +57,7 @@ describe('watch', () => {
     tokens.push(watched.db.watch().token);
     watched = await reopened(await reopened(watched));
     await watched.db.put('b', '2');
-    const firsts = tokens.map((token) => take(watched.db.watch({ after: token as string }), 1));
+    const firsts = tokens.map((token) => take(watched.db.watch({ after: token }), 1));
     expect(await Promise.all(firsts)).toEqual([['a=1'], ['b=2'], ['b=2']]);
     await watched.db.close();
   });

@@ -83,7 +83,7 @@ it('does not take an interrupted copy of a WAL segment into the change history',
   });
   await using db = (await openOn(fs, 2)).db;
   await db.flush();
-  expect((await db.watch({ after: after as string }).next()).value).toMatchObject({ type: 'put' });
+  expect((await db.watch({ after: after }).next()).value).toMatchObject({ type: 'put' });
 });
 
 it('refuses to move its own table under a name in another case', async () => {

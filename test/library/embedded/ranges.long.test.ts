@@ -239,7 +239,7 @@ describe('keys with an encoding', () => {
     scan.seek(10);
     expect(scan.next()?.key).toBe(3);
     scan.close();
-    await expect(numbers.clear({ prefix: undefined } as object)).rejects.toThrow('is undefined');
+    await expect(numbers.clear({ prefix: undefined })).rejects.toThrow('is undefined');
     await expect(numbers.clear(Promise.resolve({ gt: 3 }) as object)).rejects.toThrow('plain');
     await expect(numbers.clear({ above: 3 } as object)).rejects.toThrow('unknown name "above"');
     await numbers.clear({ gt: 3 });

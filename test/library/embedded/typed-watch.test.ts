@@ -63,6 +63,6 @@ it('ends at a change that cannot be decoded, with a token before it', async () =
   expect(first).toMatchObject({ value: { value: { value: 1 } } });
   expect(second).toMatchObject({ reason: { code: 'NOKV_ENCODING' } });
   expect(third).toMatchObject({ value: { done: true } });
-  const texts = db.watch({ after: watch.token as string, valueEncoding: 'utf8' });
+  const texts = db.watch({ after: watch.token, valueEncoding: 'utf8' });
   expect((await texts.next()).value).toMatchObject({ value: 'no JSON' });
 });

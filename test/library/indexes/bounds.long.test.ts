@@ -145,7 +145,7 @@ describe.each(FORMS)('on %s', (formName, start) => {
       await purge();
       expect(keysOf((await index.page()).rows)).toEqual([2, 3, 4, 1]);
       expect(keysOf((await index.page({ gt: [null] })).rows)).toEqual([4, 1]);
-      expect(await index.count({ gte: undefined, lt: undefined, prefix: undefined } as object)).toBe(4);
+      expect(await index.count({ gte: undefined, lt: undefined, prefix: undefined })).toBe(4);
     });
   }
 

@@ -137,7 +137,7 @@ export class RegionReader {
    */
   keysLockedAt({ family, start, end }: RowRange, version: number): Uint8Array[] {
     const iterator = this.#db.db.iterator({
-      columnFamily: LOCKS_FAMILIES.get(family) as FamilyName,
+      columnFamily: LOCKS_FAMILIES.get(family),
       ...(start === undefined ? {} : { gte: start }),
       ...(end === undefined ? {} : { lt: end }),
       version,

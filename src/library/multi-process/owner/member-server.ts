@@ -215,7 +215,7 @@ export class MemberServer {
   /** Returns a promise if settings have yet to be stored. @throws NokvError NOKV_INVALID; IoError */
   #apply({ encrypted: _, ...settings }: Hello['settings']): Promise<void> | undefined {
     const { upgradeFormat, ...retention } = settings;
-    resolveOptions(settings as object);
+    resolveOptions(settings);
     const { tree, core } = this.#db.parts;
     const configure = (): Promise<void> | undefined => core.history.configure(retention as object);
     return upgradeFormat === true ? tree.upgradeFormat().then(configure) : configure();

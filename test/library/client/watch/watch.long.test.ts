@@ -46,7 +46,7 @@ describe.each([
     await world.settled(written);
     const { value: first } = await world.settled(watch.next());
     expect(shown(first)).toBe('=0 +');
-    expect(await take(world, db.watch({ after: first?.token as string }), 1)).toEqual(['z=1']);
+    expect(await take(world, db.watch({ after: first?.token }), 1)).toEqual(['z=1']);
     await world.settled(db.put('', new Uint8Array(5 << 20)));
     for (const reverse of [false, true]) {
       const rows = await world.settled(db.scan({ reverse }).take(5));

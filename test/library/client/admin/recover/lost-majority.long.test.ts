@@ -259,8 +259,7 @@ it('ends the watches that may have seen lost writes, and refuses invalid steps',
     });
     stage.lose(2, 3);
     await stage.call(async (env) => stage.apply(env, await stage.plan(env, [2, 3])));
-    const resume = async (env: Env) =>
-      (await connectWithEnv(env, stage.address(1))).watch({ after: position as string }).next();
+    const resume = async (env: Env) => (await connectWithEnv(env, stage.address(1))).watch({ after: position }).next();
     expect(await stage.refusal(resume)).toContain('no longer kept');
 
     const region = { regionId: 7, start: undefined, end: undefined, source: 0, learners: [] };
