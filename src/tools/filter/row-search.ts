@@ -49,6 +49,7 @@ export function searchView(
 /**
  * Yields the rows of a stored range that may match, in the order of its scan. In a defined collection, the key or an
  * index may leave out others. `onPage` then learns of the rows that were read to decide that.
+ * @throws (rejects) as `versionCheckOf`
  */
 export async function* candidatesOf(
   codec: RowCodec,
@@ -56,16 +57,23 @@ export async function* candidatesOf(
   range: RowRange,
   { matches, onPage }: Pick<RowSearch, 'matches'> & Partial<RowSearch>,
 ): AsyncGenerator<readonly StoredRow[], void, void> {
-  if (matches.collection !== undefined) {
-    const { narrowedRows, SAMPLE_ROWS } = await import('./narrowed-rows.js');
-    const pages = await narrowedRows(source, codec, matches, range);
-    if (pages !== undefined) {
-      await onPage?.(SAMPLE_ROWS);
-      yield* pages;
-      return;
-    }
+  if (matches.collection === undefined) {
+    yield* source.scan(range);
+    return;
   }
-  yield* source.scan(range);
+  const [{ narrowedRows, SAMPLE_ROWS }, { versionCheckOf }] = await Promise.all([
+    import('./narrowed-rows.js'),
+    import('./version-check.js'),
+  ]);
+  const mustKeepVersion = await versionCheckOf(source, matches.collection);
+  const narrowed = await narrowedRows(source, codec, matches, range);
+  if (narrowed !== undefined) await onPage?.(SAMPLE_ROWS);
+  for await (const page of narrowed ?? source.scan(range)) {
+    await mustKeepVersion();
+    yield page;
+  }
+  // The key or an index may have selected no page at all.
+  if (narrowed !== undefined) await mustKeepVersion();
 }
 
 /**

@@ -3,19 +3,29 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { openTable } from '../../../src/cli/data-browser/data/row-listing.js';
 import BackupCreate from '../../../src/commands/backup/create.js';
 import BackupRestore from '../../../src/commands/backup/restore.js';
 import Collections from '../../../src/commands/collections.js';
+import Count from '../../../src/commands/count.js';
 import Del from '../../../src/commands/del.js';
 import Doctor from '../../../src/commands/doctor.js';
 import Export from '../../../src/commands/export.js';
 import Get from '../../../src/commands/get.js';
 import Import from '../../../src/commands/import.js';
+import IndexGet from '../../../src/commands/index/get.js';
 import Put from '../../../src/commands/put.js';
+import Scan from '../../../src/commands/scan.js';
+import Shell from '../../../src/commands/shell.js';
 import SstExport from '../../../src/commands/sst/export.js';
 import SstIngest from '../../../src/commands/sst/ingest.js';
 import { open } from '../../../src/index.js';
 import type { DefinedCollection } from '../../../src/library/types/database.js';
+import { withDefinition } from '../../../src/tools/decoded-rows/definitions.js';
+import { openRowCodec } from '../../../src/tools/decoded-rows/open-view.js';
+import { candidatesOf } from '../../../src/tools/filter/row-search.js';
+import { viewFilter } from '../../../src/tools/filter/view-filter.js';
+import { openRowsToRead } from '../../../src/tools/row-store/open-rows.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
 import { ENCODINGS, keyAt } from '../../library/indexes/fixture.js';
 import { type Runnable, runInProcess } from '../support/in-process.js';
@@ -54,6 +64,19 @@ async function stage() {
     return at(name);
   };
   return { at, db: at('db'), exported };
+}
+
+/** Leaves an upgrade that the row "z" has stopped. */
+async function stopUpgrade(db: string): Promise<void> {
+  await using program = await open(db);
+  const old = await program.define<string, Row>('rows');
+  const upgrade = { 2: (row: Row) => ('price' in row ? V2.upgrade[2](row) : undefined) };
+  const defining = program.define('rows', {
+    version: 2,
+    upgrade,
+    onProgress: ({ isTrial, rows }) => void (isTrial === true && rows === COUNT && old.put('z', {})),
+  });
+  await expect(defining).rejects.toMatchObject({ details: { key: 'z' } });
 }
 
 const refusal = (text: string) => ({ status: 2, stderr: expect.stringContaining(text) as string });
@@ -130,17 +153,7 @@ it('an ingest mixes no versions', async () => {
 
 it('commands show a stopped upgrade, copy it, and delete the row that stops it', async () => {
   const { at, db, exported } = await stage();
-  {
-    await using program = await open(db);
-    const old = await program.define<string, Row>('rows');
-    const upgrade = { 2: (row: Row) => ('price' in row ? V2.upgrade[2](row) : undefined) };
-    const defining = program.define('rows', {
-      version: 2,
-      upgrade,
-      onProgress: ({ isTrial, rows }) => void (isTrial === true && rows === COUNT && old.put('z', {})),
-    });
-    await expect(defining).rejects.toMatchObject({ details: { key: 'z' } });
-  }
+  await stopUpgrade(db);
   expect((await run(Collections, db)).stdout).toBe('rows  (defined, upgrading from version 1 to 2, 200 rows done)\n');
   expect((await run(Collections, db, '--json')).stdout).toContain('"version":2,"upgrading":{"from":1,"rows":200}');
   expect(JSON.parse((await run(Doctor, db, '--json')).stdout)).toMatchObject({
@@ -161,4 +174,63 @@ it('commands show a stopped upgrade, copy it, and delete the row that stops it',
   });
   for (const name of ['db', 'imported', 'restored']) expect(await upgradedIn(at(name))).toEqual(UPGRADED);
   expect(await run(Import, db, whole)).toMatchObject(refusal('was exported during an upgrade'));
+});
+
+it('no condition selects rows during an upgrade', async () => {
+  const { db } = await stage();
+  await stopUpgrade(db);
+  const unfinished = { ...refusal('start the program that has version 2'), stdout: '' };
+  const where = [...ROWS, '--where', 'price>7'];
+  expect(await run(Count, db, ...where)).toMatchObject(unfinished);
+  expect(await run(Scan, db, ...where, '--limit', '1')).toMatchObject(unfinished);
+  expect(await run(IndexGet, db, 'price', ...where)).toMatchObject(unfinished);
+  for (const line of ['count --where price>7', 'scan --where price>7']) {
+    expect(await run(Shell, db, ...ROWS, '-e', line)).toMatchObject(unfinished);
+    expect(await run(Shell, db, ...ROWS, '-e', 'begin', '-e', line)).toMatchObject(unfinished);
+  }
+  expect(await run(Count, db, ...ROWS)).toMatchObject({ status: 0, stdout: '202\n' });
+  expect(await run(Scan, db, ...ROWS)).toMatchObject({ status: 0 });
+
+  const store = await openRowsToRead({ workdir: db });
+  try {
+    const place = { path: ['rows'] };
+    const browsing = async () => {
+      const table = await openTable(store, place);
+      const query = { place, values: [], isDescending: false, where: ['price>7'], text: '' };
+      const start = { position: undefined, isReverse: false, isInclusive: true, limit: Infinity };
+      return table
+        .walk(query, start, viewFilter({ ...table.flags, where: query.where }))
+        [Symbol.asyncIterator]()
+        .next();
+    };
+    await expect(browsing()).rejects.toThrow('has not finished');
+  } finally {
+    await store.close();
+  }
+});
+
+it.each([
+  ['begun', stopUpgrade, 'has not finished'],
+  ['finished', upgradedIn, 'upgraded during the search'],
+])('a search fails if an upgrade has %s since its first page', async (_, upgrade, message) => {
+  const [before, after] = [await stage(), await stage()];
+  await upgrade(after.db);
+  const [old, upgraded] = [await openRowsToRead({ workdir: before.db }), await openRowsToRead({ workdir: after.db })];
+  try {
+    let current = old;
+    const source = {
+      get: (key: Uint8Array) => current.get(key),
+      async *scan() {
+        yield [];
+        current = upgraded;
+        yield [];
+      },
+    };
+    const flags = await withDefinition(old, { collection: ['rows'], where: ['price>7'] });
+    const pages = candidatesOf(await openRowCodec(flags), source, {}, { matches: viewFilter(flags)! });
+    await pages.next();
+    await expect(pages.next()).rejects.toThrow(message);
+  } finally {
+    await Promise.all([old.close(), upgraded.close()]);
+  }
 });
