@@ -10,7 +10,7 @@ import { timeText } from '../../base/text/time-text.js';
 import { type ColumnType, type CsvOptions, DEFAULT_KEY_COLUMN, type FileFields } from '../json-lines/import-format.js';
 import { compactJson, problemOfSize } from '../json-lines/json-text.js';
 import { type JsonParts, shown } from '../json-lines/row-line.js';
-import { isSameName, listedNames } from './column-names.js';
+import { isSameName, listedNames, mustHaveKeyFields } from './column-names.js';
 import { DateReader } from './dates.js';
 
 /** The limit of Excel and LibreOffice. */
@@ -97,6 +97,13 @@ export class Columns {
     }
     this.#properties = names.map((name) => (name === '' ? undefined : `${JSON.stringify(name)}:`));
     this.#cellsMin = names.findLastIndex((name) => name !== '') + 1;
+    const has = (wanted: string): boolean => names.some((name) => isSameName(name, wanted));
+    const isRowFile =
+      has('key') &&
+      has('value') &&
+      header.every((name) => ['', 'key', 'value', 'expires_at'].some((one) => isSameName(name, one)));
+    const valueColumn = options.valueColumn ?? (isRowFile ? 'value' : undefined);
+    if (valueColumn === undefined) mustHaveKeyFields(names, options, where);
     this.#keys = (options.keyColumns ?? [DEFAULT_KEY_COLUMN]).map((name) => this.#indexOf(name));
     this.#isTuple = options.isTuple ?? this.#keys.length > 1;
     if (this.#isTuple && parts.isKeyJson !== true) {
@@ -104,12 +111,6 @@ export class Columns {
     }
     this.#types = names.map(() => undefined);
     for (const [name, type] of options.types ?? []) this.#types[this.#indexOf(name)] = type;
-    const has = (wanted: string): boolean => names.some((name) => isSameName(name, wanted));
-    const isRowFile =
-      has('key') &&
-      has('value') &&
-      header.every((name) => ['', 'key', 'value', 'expires_at'].some((one) => isSameName(name, one)));
-    const valueColumn = options.valueColumn ?? (isRowFile ? 'value' : undefined);
     this.#value = valueColumn === undefined ? undefined : this.#indexOf(valueColumn);
     this.#expiry = isRowFile && has('expires_at') ? this.#indexOf('expires_at') : undefined;
     if (this.#value === undefined) {

@@ -10,7 +10,7 @@ import { parse } from 'csv-parse/sync';
 import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import { type CsvOptions, DEFAULT_KEY_COLUMN } from '../json-lines/import-format.js';
-import { isSameName, listedNames } from './column-names.js';
+import { isSameName, listedNames, mustHaveKeyFields } from './column-names.js';
 import { withIndexNames } from './columns.js';
 import { type Dialect, NOT_UTF8, parserOptions, textOfCells } from './records.js';
 
@@ -83,10 +83,15 @@ export function findLayout(head: Buffer, options: CsvOptions, name: string): Csv
   }
   if (seen.length === 0 && head.length < HEAD_BYTES && headerLine === undefined) return undefined;
   const found = widest(seen);
+  const isJson = /^\s*\{/.test(text);
+  // The columns "key" and "value" hold whole rows, which --key-column key imports.
+  const hasWholeRows = ['key', 'value'].every((column) => found?.cells.some((cell) => isSameName(cell, column)));
+  if (found !== undefined && !isJson && !hasWholeRows)
+    mustHaveKeyFields(found.cells, options, `line ${found.line} of ${name} as the header`);
   const wanted = listedNames(options.keyColumns ?? [DEFAULT_KEY_COLUMN]);
   const has = found === undefined ? '' : `; line ${found.line} has ${listedNames(found.cells)}`;
   throw new NokvError('NOKV_INVALID', `Cannot import ${name}: no header has the key column ${wanted}${has}`, {
-    hint: /^\s*\{/.test(text)
+    hint: isJson
       ? 'The file is read as CSV. If it has lines of JSON, give --format jsonl'
       : 'Name the column of the keys with --key-column. If the file has no header, name all its columns with --columns',
     details: { source: name },

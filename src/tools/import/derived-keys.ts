@@ -8,14 +8,17 @@ import { type JsonParts, parseObject, parseRow } from '../json-lines/row-line.js
 type Format = CsvOptions | ObjectFields | undefined;
 
 /** Gives a format the stored key, unless its flags name other key columns or take the value from a single column. */
-export function withStoredKey(format: Format, key: KeyFields | undefined): Format {
+export function withStoredKey(format: Format, key: KeyFields | undefined, isMerge: boolean): Format {
   if (format === undefined || key === undefined) return format;
   const fields = [key].flat();
   const isTuple = typeof key !== 'string';
   const isStored = (names: readonly string[]): boolean => JSON.stringify(names) === JSON.stringify(fields);
   if ('keyFields' in format) return isStored(format.keyFields) ? { ...format, isTuple, hasPaths: true } : format;
   const { keyColumns = format.valueColumn === undefined ? fields : undefined } = format;
-  return keyColumns !== undefined && isStored(keyColumns) ? { ...format, keyColumns, isTuple } : format;
+  if (keyColumns !== undefined && isStored(keyColumns))
+    return { ...format, keyColumns, isTuple, requiredFields: fields };
+  // A single column may hold the whole row, and a merge finds the key fields in the stored row.
+  return format.valueColumn !== undefined || isMerge ? format : { ...format, requiredFields: fields };
 }
 
 /** Returns a replacement for `parseRow` that takes a line of an export, or a line that is the row itself. */

@@ -53,7 +53,7 @@ export async function openImportInput(
   given: CsvOptions | ObjectFields | undefined,
 ): Promise<ImportInput> {
   const { storedKey } = flags;
-  const format = withStoredKey(given, storedKey);
+  const format = withStoredKey(given, storedKey, flags.merge === true);
   const isObjects = format !== undefined && 'keyFields' in format;
   const optionsOf = (parse: typeof parseLine): ImportInput['options'] => ({
     parse: (reader) => storedRow(parse(reader, codec), codec),

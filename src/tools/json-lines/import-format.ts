@@ -15,6 +15,8 @@ export type ColumnType = (typeof COLUMN_TYPES)[number];
 export interface CsvOptions {
   /** Several columns make a tuple. Default: the column "key". */
   readonly keyColumns?: readonly string[] | undefined;
+  /** The fields from which a defined collection takes its keys, if each record must have them as columns. */
+  readonly requiredFields?: readonly string[] | undefined;
   /** If true, a single key column makes a tuple too. */
   readonly isTuple?: boolean | undefined;
   /**

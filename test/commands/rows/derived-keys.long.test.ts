@@ -40,6 +40,11 @@ it.each<Shape>(['a workdir', 'a cluster'])('derive and check keys on %s', async 
   expect(await importing('2.csv', 'id,tenant,n\n2,a,2\n', 'rooms')).toMatchObject(done);
   expect(await importing('3.csv', 'id,tenant,n\n2,a,3\n', 'rooms --merge')).toMatchObject(done);
   expect(await importing('4.jsonl', '{"tenant":"a"}\n', 'rooms')).toMatchObject(refused('no field "id"'));
+  for (const flags of ['', ' --merge', ' --key-column n', ' --columns tenant,n']) {
+    const result = await importing('no-id.csv', 'tenant,n\na,Z\n', `rooms${flags}`);
+    expect(result).toMatchObject(refused('no column "id", from which the collection takes its keys'));
+    expect(result.stderr).not.toContain('with --key-column');
+  }
   const lines = [4, 5].map((id) => `{"key":["a",${id}],"value":{"tenant":"a","id":5,"n":1}}\n`).join('');
   for (const flags of ['rooms --dry-run', 'rooms']) {
     expect(await importing('5.jsonl', lines, flags)).toMatchObject(refused('line 1'));
