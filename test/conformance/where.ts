@@ -96,6 +96,17 @@ export function testWhere(test: Test): void {
     expect(idsIn(await bookings.find(query))).toBe('b1 b3 b5 b0 b2 b4');
   });
 
+  test('points to reverse if orderBy spells a direction', async (shape) => {
+    const bookings = await bookingsOf(shape);
+    for (const orderBy of ['-start', '+start', ['start', 'desc'], ['start', 'ASC'], 'start desc', 'start:desc']) {
+      await expect(bookings.find({ orderBy: orderBy as never })).rejects.toMatchObject({
+        ...refusalOf('orderBy'),
+        message: expect.stringMatching(/takes no direction.*reverse: true/) as string,
+      });
+    }
+    await expect(bookings.find({ orderBy: 'desc' as never })).rejects.toThrow("Declare byDesc: ['desc']");
+  });
+
   test('shows a filter only the rows that meet where', async (shape) => {
     const bookings = await bookingsOf(shape);
     const seen: number[] = [];

@@ -200,7 +200,19 @@ function mustConfineCursor(
   ]);
 }
 
+/** How other libraries spell a direction in a list of fields, and within a field. */
+const DIRECTION = /^(?:asc|desc)(?:ending)?$/i;
+const WITH_DIRECTION = /^[+-]|[ :](?:asc|desc)(?:ending)?$/i;
+
 function missingOrder(keys: CollectionKeys, conditions: readonly Condition[], order: readonly string[]): Error {
+  // A row may have a field with such a name, so it counts as a direction only if no index gives the order.
+  const directed = order.find((field, at) => WITH_DIRECTION.test(field) || (at > 0 && DIRECTION.test(field)));
+  if (directed !== undefined) {
+    return refusal(keys, 'orderBy', [
+      `orderBy takes no direction, such as "${shownField(directed)}". Name only the fields, and pass reverse: true for descending order`,
+      'The option reverse applies to all fields of orderBy. If the rows have a field of that name, declare an index with it',
+    ]);
+  }
   return refusal(keys, 'orderBy', [
     `no index gives the order by ${order.map(shownField).join(', ')}. ${declaration(keys, fieldsToDeclare(conditions, order))}`,
     'Add it to the option indexes of define. It may leave out the fields of where that not every query has',
