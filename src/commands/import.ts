@@ -25,7 +25,7 @@ import { recordIfNew, storedRowCheckOf } from '../tools/decoded-rows/recorded-en
 import { checkRedisRows } from '../tools/import/check-redis-rows.js';
 import { flagsOfImport, openCollectionImport, openRowsToPreview } from '../tools/import/collection-import.js';
 import { type ImportInput, openImportInput } from '../tools/import/import-input.js';
-import { START, type ImportPosition } from '../tools/import/import-position.js';
+import { mayKeepCheckpoint, START, type ImportPosition } from '../tools/import/import-position.js';
 import type { ImportPreview } from '../tools/import/import-preview.js';
 import { importLines, type ImportResult } from '../tools/import/import.js';
 import { type CheckedSource, openImportChecks } from '../tools/import/open-check.js';
@@ -41,6 +41,10 @@ const BAD_LINES_NAMED_MAX = 10;
 const ELEMENTS_LEFT =
   'elements of Redis collections that this import has written stay invisible and take space until it is finished: ' +
   'run it again, with --skip-bad if the source is incomplete';
+
+const NO_CHECKPOINT =
+  'this import cannot resume: if it stops, the same command starts again at the first line. ' +
+  'To record its position, it needs a role with --all-keys --access read-write';
 
 /** The result, as --json prints it. */
 interface ImportSummary {
@@ -245,6 +249,7 @@ export default class Import extends BaseCommand<typeof Import> {
         source: source.name,
         columnFamily: flags['column-family'],
         isRestart: flags.restart,
+        hasCheckpoint: await this.#hasCheckpoint(store),
         isSkippingBad: flags['skip-bad'],
         isHoldingHeads: true,
         defined: this.#defined,
@@ -274,6 +279,14 @@ export default class Import extends BaseCommand<typeof Import> {
     } finally {
       meter.stop();
     }
+  }
+
+  /** The grant of a collection covers its rows, but not the checkpoint of an import. */
+  async #hasCheckpoint(store: RowStore): Promise<boolean> {
+    const { cluster, collection, 'dry-run': isDryRun } = this.flags;
+    if (cluster === undefined || collection === undefined || isDryRun || (await mayKeepCheckpoint(store))) return true;
+    this.caution(NO_CHECKPOINT);
+    return false;
   }
 
   /** Only an import without --collection can name the stored keys of a defined collection. */

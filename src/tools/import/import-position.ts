@@ -33,9 +33,9 @@
  * still matches, and one that was changed before the offset does not.
  */
 
-import { NokvError } from '../../base/errors.js';
+import { hasCode, NokvError } from '../../base/errors.js';
 import type { FamilyName } from '../../engine/options.js';
-import type { ImportNotes, RowWrite } from '../row-store/row-store.js';
+import type { ImportNotes, RowStore, RowWrite } from '../row-store/row-store.js';
 
 /** The number of checkpoint keys, which is also the maximum number of batches in flight. */
 export const POSITION_SLOTS = 4;
@@ -69,6 +69,21 @@ export const START: ImportPosition = {
   expired: 0,
   crc: 0,
 };
+
+/**
+ * False if the user of a cluster lacks the grant of all keys that a checkpoint needs. The probe deletes a key that never
+ * exists, because a role may have the right to read the checkpoints but not to write them.
+ */
+export async function mayKeepCheckpoint(store: Pick<RowStore, 'batch' | 'notes'>): Promise<boolean> {
+  if (store.notes === undefined) return false;
+  try {
+    await store.batch([{ type: 'del', key: IMPORT_PREFIX, columnFamily: store.notes.columnFamily }]);
+    return true;
+  } catch (error) {
+    if (hasCode(error, 'NOKV_DENIED')) return false;
+    throw error;
+  }
+}
 
 /** The positions of one source in one column family. */
 export class ImportPositionStore {

@@ -69,6 +69,8 @@ export interface ImportOptions {
   readonly durability?: Durability;
   /** Starts at the first byte and ignores any checkpoint. */
   readonly isRestart: boolean;
+  /** If false, the import neither reads nor writes a checkpoint, so it cannot resume. Default: true. */
+  readonly hasCheckpoint?: boolean;
   /** Counts and skips invalid lines instead of failing. */
   readonly isSkippingBad: boolean;
   /** Writes the key of a Redis collection only at the end, and only if the source has all its rows. */
@@ -226,7 +228,8 @@ class ImportRun {
       defined?.versions.add(row, reader);
       return row;
     };
-    this.#positions = notes && new ImportPositionStore(notes, source + variant, columnFamily);
+    if (options.hasCheckpoint !== false)
+      this.#positions = notes && new ImportPositionStore(notes, source + variant, columnFamily);
     this.#imported = notes && new ImportedRows(notes, columnFamily, options.nowMs, options.isImported);
     this.#held = options.isHoldingHeads === true && columnFamily === 'default' ? new HeldHeads() : undefined;
     this.#salt = this.#held === undefined ? 0 : options.nowMs();
@@ -644,10 +647,10 @@ class ImportRun {
   }
 }
 
-const badLineHint = ({ isDryRun }: ImportOptions): string =>
+const badLineHint = ({ isDryRun, hasCheckpoint }: ImportOptions): string =>
   isDryRun === true
     ? 'Nothing was written. Correct the line, or give --skip-bad to count all bad lines'
-    : 'Correct the line and run the import again, which continues there; or give --skip-bad';
+    : `Correct the line and run the import again${hasCheckpoint === false ? '' : ', which continues there'}; or give --skip-bad`;
 
 const collectionName = (key: Uint8Array): string => `the Redis collection ${shownKey(encodeKey(FAMILY_DEFAULT, key))}`;
 

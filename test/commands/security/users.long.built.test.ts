@@ -53,6 +53,24 @@ it.runIf(hasPosix())('an operator adds users, and rotates the secret with SIGHUP
   expect(run('put tea 1 --collection cart --collection old --value-encoding json', asApp).status).toBe(0);
   expect(run('put rice 1 --collection cart --key-encoding ordered --value-encoding msgpack', asApp).status).toBe(0);
   expect(run('scan --collection cart', asApp).stdout).toBe('"rice"\t1\n');
+  {
+    await using db = await connect(address, { tls, user: 'app', password });
+    const items = await db.collection('cart').define('items', { key: 'id', indexes: { byName: ['name'] } });
+    const file = join(home, 'items.csv');
+    writeFileSync(file, 'id,name\na,tea\n');
+    for (const target of ['items', 'plain --key-column id --key-encoding utf8 --value-encoding json']) {
+      expect(run(`import ${file} --collection cart --collection ${target}`, asApp)).toMatchObject({
+        status: 0,
+        stdout: expect.stringContaining('1 row') as string,
+        stderr: expect.stringContaining('cannot resume') as string,
+      });
+    }
+    expect(await items.count({ where: { name: 'tea' } })).toBe(1);
+    expect(run(`import ${file} --collection cart --collection items`)).toMatchObject({
+      status: 0,
+      stderr: expect.not.stringContaining('cannot resume') as string,
+    });
+  }
   expect(run('put tea 1 --collection carts --key-encoding bytes --value-encoding bytes', asApp).stderr).toContain(
     'NOKV_DENIED',
   );
