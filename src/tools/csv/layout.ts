@@ -86,8 +86,9 @@ export function findLayout(head: Buffer, options: CsvOptions, name: string): Csv
   const isJson = /^\s*\{/.test(text);
   // The columns "key" and "value" hold whole rows, which --key-column key imports.
   const hasWholeRows = ['key', 'value'].every((column) => found?.cells.some((cell) => isSameName(cell, column)));
-  if (found !== undefined && !isJson && !hasWholeRows)
+  if (found !== undefined && !isJson && !hasWholeRows) {
     mustHaveKeyFields(found.cells, options, `line ${found.line} of ${name} as the header`);
+  }
   const wanted = listedNames(options.keyColumns ?? [DEFAULT_KEY_COLUMN]);
   const has = found === undefined ? '' : `; line ${found.line} has ${listedNames(found.cells)}`;
   throw new NokvError('NOKV_INVALID', `Cannot import ${name}: no header has the key column ${wanted}${has}`, {

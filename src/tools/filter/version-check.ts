@@ -1,6 +1,6 @@
 /**
- * Keeps a search by conditions from reading rows of two versions. An upgrade may rename a field or change its unit, so a
- * condition would miss the rows of the other version.
+ * Keeps a search by conditions from reading rows of two versions. An upgrade may rename a field or change its unit, so
+ * a condition would miss the rows of the other version.
  */
 
 import { NokvError } from '../../base/errors.js';

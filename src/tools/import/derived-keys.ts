@@ -15,8 +15,9 @@ export function withStoredKey(format: Format, key: KeyFields | undefined, isMerg
   const isStored = (names: readonly string[]): boolean => JSON.stringify(names) === JSON.stringify(fields);
   if ('keyFields' in format) return isStored(format.keyFields) ? { ...format, isTuple, hasPaths: true } : format;
   const { keyColumns = format.valueColumn === undefined ? fields : undefined } = format;
-  if (keyColumns !== undefined && isStored(keyColumns))
+  if (keyColumns !== undefined && isStored(keyColumns)) {
     return { ...format, keyColumns, isTuple, requiredFields: fields };
+  }
   // A single column may hold the whole row, and a merge finds the key fields in the stored row.
   return format.valueColumn !== undefined || isMerge ? format : { ...format, requiredFields: fields };
 }

@@ -71,8 +71,8 @@ export const START: ImportPosition = {
 };
 
 /**
- * False if the user of a cluster lacks the grant of all keys that a checkpoint needs. The probe deletes a key that never
- * exists, because a role may have the right to read the checkpoints but not to write them.
+ * False if the user of a cluster lacks the grant of all keys that a checkpoint needs. The probe deletes a key that
+ * never exists, because a role may have the right to read the checkpoints but not to write them.
  */
 export async function mayKeepCheckpoint(store: Pick<RowStore, 'batch' | 'notes'>): Promise<boolean> {
   if (store.notes === undefined) return false;

@@ -228,8 +228,9 @@ class ImportRun {
       defined?.versions.add(row, reader);
       return row;
     };
-    if (options.hasCheckpoint !== false)
+    if (options.hasCheckpoint !== false) {
       this.#positions = notes && new ImportPositionStore(notes, source + variant, columnFamily);
+    }
     this.#imported = notes && new ImportedRows(notes, columnFamily, options.nowMs, options.isImported);
     this.#held = options.isHoldingHeads === true && columnFamily === 'default' ? new HeldHeads() : undefined;
     this.#salt = this.#held === undefined ? 0 : options.nowMs();

@@ -25,7 +25,7 @@ import { withDefinition } from '../../../src/tools/decoded-rows/definitions.js';
 import { openRowCodec } from '../../../src/tools/decoded-rows/open-view.js';
 import { candidatesOf } from '../../../src/tools/filter/row-search.js';
 import { viewFilter } from '../../../src/tools/filter/view-filter.js';
-import { openRowsToRead } from '../../../src/tools/row-store/open-rows.js';
+import { openRowsToRead, type RowPlace } from '../../../src/tools/row-store/open-rows.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
 import { ENCODINGS, keyAt } from '../../library/indexes/fixture.js';
 import { type Runnable, runInProcess } from '../support/in-process.js';
@@ -78,6 +78,8 @@ async function stopUpgrade(db: string): Promise<void> {
   });
   await expect(defining).rejects.toMatchObject({ details: { key: 'z' } });
 }
+
+const rowsIn = (workdir: string) => openRowsToRead({ workdir } as RowPlace);
 
 const refusal = (text: string) => ({ status: 2, stderr: expect.stringContaining(text) as string });
 
@@ -191,17 +193,15 @@ it('no condition selects rows during an upgrade', async () => {
   expect(await run(Count, db, ...ROWS)).toMatchObject({ status: 0, stdout: '202\n' });
   expect(await run(Scan, db, ...ROWS)).toMatchObject({ status: 0 });
 
-  const store = await openRowsToRead({ workdir: db });
+  const store = await rowsIn(db);
   try {
     const place = { path: ['rows'] };
     const browsing = async () => {
       const table = await openTable(store, place);
       const query = { place, values: [], isDescending: false, where: ['price>7'], text: '' };
       const start = { position: undefined, isReverse: false, isInclusive: true, limit: Infinity };
-      return table
-        .walk(query, start, viewFilter({ ...table.flags, where: query.where }))
-        [Symbol.asyncIterator]()
-        .next();
+      const conditions = viewFilter({ ...table.flags, where: query.where });
+      for await (const page of table.walk(query, start, conditions)) expect(page).toEqual([]);
     };
     await expect(browsing()).rejects.toThrow('has not finished');
   } finally {
@@ -215,7 +215,7 @@ it.each([
 ])('a search fails if an upgrade has %s since its first page', async (_, upgrade, message) => {
   const [before, after] = [await stage(), await stage()];
   await upgrade(after.db);
-  const [old, upgraded] = [await openRowsToRead({ workdir: before.db }), await openRowsToRead({ workdir: after.db })];
+  const [old, upgraded] = [await rowsIn(before.db), await rowsIn(after.db)];
   try {
     let current = old;
     const source = {
