@@ -4,17 +4,13 @@
  * file runs the schema on the variants of the row that row-merge.ts compares, and verifies the merge.
  */
 
-import type { CollectionKeys } from '../collection-keys.js';
-import type { SchemaIssue, SchemaResult, StandardSchema } from '../standard-schema.js';
-import { encodedRow } from './encoded-row.js';
-import { withInputForms } from './input-forms.js';
+import type { SchemaResult } from '../standard-schema.js';
 import { lostField, MARK } from './loose-fields.js';
-import { originalInput } from './original-input.js';
 import { type Obstacle, RowMerge, type Versions } from './row-merge.js';
+import { editsFrom, isSameAt, type SchemaRuns } from './schema-runs.js';
 import { compareRuns, type Field, fieldComputedFrom, type Run, timeComputedFrom } from './stale-fields.js';
-import { isTimeWithin } from './timestamps.js';
-import { invalidRow, type Path, pathOf, validate } from './validate.js';
-import { copyOf, differencesOf, type Edit, Forest, leavesOf, NONE, partAt, type Tree } from './value-tree.js';
+import { type Path, pathOf } from './validate.js';
+import { copyOf, differencesOf, type Edit, type Forest, leavesOf, NONE, partAt, type Tree } from './value-tree.js';
 
 /**
  * A union reports only its discriminator at first, so each level of nested unions takes one more run to report its
@@ -67,18 +63,12 @@ interface FirstRuns {
 
 /** One attempt of `modify` on a handle with a schema. */
 export class Modification {
-  readonly #keys: CollectionKeys;
-  readonly #schema: StandardSchema;
-  readonly #key: unknown;
-  readonly #startMs: number;
-  readonly #forest = new Forest();
+  readonly #runs: SchemaRuns;
+  readonly #forest: Forest;
 
-  /** `startMs` is the wall time before the first run of the schema. */
-  constructor(keys: CollectionKeys, schema: StandardSchema, key: unknown, startMs: number) {
-    this.#startMs = startMs;
-    this.#keys = keys;
-    this.#schema = schema;
-    this.#key = key;
+  constructor(runs: SchemaRuns) {
+    this.#runs = runs;
+    this.#forest = runs.forest;
   }
 
   /**
@@ -87,43 +77,30 @@ export class Modification {
    */
   rowOf(before: unknown, after: unknown, first: FirstRuns): unknown {
     const [stored, given] = [this.#forest.treeOf(before), this.#forest.treeOf(after)];
-    const result = this.#run(given, first.output);
+    const result = this.#runs.run(given, first.output);
     // `#verify` tells a tick of the clock from a dependency only if the runs alternate: the given row, the stored row,
     // the given row. A conversion has run the schema on the given row again, so the run on the stored row must then be
     // repeated.
-    const old = this.#probe(stored, undefined, result === first.output ? first.baseline : undefined);
-    if (result.issues) throw this.#error(result.issues, old?.issues ? STORED_ROW_HINT : undefined);
-    const { input, baseline } = this.#baselineOf(stored, given, old);
+    const old = this.#runs.probe(stored, undefined, result === first.output ? first.baseline : undefined);
+    if (result.issues) throw this.#runs.error(result.issues, old?.issues ? STORED_ROW_HINT : undefined);
+    const { input, baseline } = this.#runs.baselineOf(stored, given, old);
     let row = result.value;
     if (baseline?.id !== stored.id) {
-      const versions = { origin: [], stored, baseline, given, output: this.#asStored(row) };
+      const versions = { origin: [], stored, baseline, given, output: this.#runs.asStored(row) };
       const merge = this.#merge(versions);
       this.#verify(merge, versions, input);
       row = merge.value;
     }
     const treeOf = (value: unknown): Tree => this.#forest.treeOf(value);
-    const lost = lostField(stored, given, treeOf(row), (edits) => this.#probe(treeOf(copyOf(input, edits)), treeOf));
+    const lost = lostField(stored, given, treeOf(row), (edits) =>
+      this.#runs.probe(treeOf(copyOf(input, edits)), treeOf),
+    );
     if (lost !== undefined) throw this.#refusal('lost', lost);
     return row;
   }
 
   #merge(versions: Versions): RowMerge {
     return new RowMerge(versions, (obstacle, path) => this.#refusal(obstacle, path));
-  }
-
-  /**
-   * If the stored row lacks required fields that the function has added, the schema's `input` is the row with those
-   * fields.
-   */
-  #baselineOf(
-    stored: Tree,
-    given: Tree,
-    result: SchemaResult<Tree> | undefined,
-  ): { input: Tree; baseline: Tree | undefined } {
-    if (!result?.issues) return { input: stored, baseline: result?.value };
-    const missing = result.issues.map(pathOf).filter((path) => partAt(stored, path) === NONE);
-    const input = this.#forest.treeOf(copyOf(stored, editsFrom(given, missing)));
-    return { input, baseline: this.#outputOf(input, []) };
   }
 
   /** Refuses a merge with a field whose right value is not known. `input` is the row from which the baseline stems. */
@@ -135,7 +112,7 @@ export class Modification {
     if (merge.disputed.length + tainted.length === 0) return;
     // A salt or a timestamp differs between any two runs, which says nothing about its inputs. This run must follow the
     // others, so that it sees every tick of the clock that the others have seen.
-    const repeated = this.#outputOf(given, []) ?? output;
+    const repeated = this.#runs.outputOf(given, []) ?? output;
     const isRepeatable = (path: Path): boolean => isSameAt(output, repeated, path);
     const disputed = merge.disputed.map(([path]) => path).find(isRepeatable);
     if (disputed !== undefined) throw this.#refusal(baseline ? 'stale' : 'transformed', disputed);
@@ -143,7 +120,7 @@ export class Modification {
     if (derived !== undefined) throw this.#refusal('derived', derived);
     if (baseline === undefined) return;
     // Only further runs show whether a field that has differed so far depends on the change too.
-    const runs: [Run, Run] = [() => this.#outputOf(given, []), () => this.#outputOf(input, [])];
+    const runs: [Run, Run] = [() => this.#runs.outputOf(given, []), () => this.#runs.outputOf(input, [])];
     const verdicts = compareRuns(runs, merge.disputed, [output, baseline, repeated]);
     const stale = merge.disputed.find((_, i) => verdicts[i] === 'different');
     if (stale !== undefined) throw this.#refusal('stale', stale[0]);
@@ -163,7 +140,7 @@ export class Modification {
       ...merge.unknown.filter(({ length }) => length > 1).map((path): Field => [path.slice(0, -1), path.slice(0, -1)]),
     ];
     if (staying.length === 0) return undefined;
-    if (input.id === stored.id && !this.#checksAny(given, merge.dropped)) return undefined;
+    if (input.id === stored.id && !this.#runs.checksAny(given, merge.dropped)) return undefined;
     const required = [...differencesOf(stored, input)];
     const inputs = {
       added: [...required, ...merge.dropped],
@@ -175,25 +152,15 @@ export class Modification {
     const isKept = new Set(merge.kept);
     const [times, others]: [Path[], Path[]] = [[], []];
     for (const [path, origin] of staying) {
-      const isTime = this.#isNow(output, path) && (!baseline || isKept.has(path) || this.#isNow(baseline, origin));
+      const isTime =
+        this.#runs.isNow(output, path) && (!baseline || isKept.has(path) || this.#runs.isNow(baseline, origin));
       (isTime && !isConsumed ? times : others).push(path);
     }
-    const outputOf = (edits: readonly Edit[]): Tree | undefined => this.#outputOf(given, edits);
+    const outputOf = (edits: readonly Edit[]): Tree | undefined => this.#runs.outputOf(given, edits);
     return (
       fieldComputedFrom(given, inputs, others, outputOf) ??
-      timeComputedFrom(given, inputs, times, outputOf, (row, path) => this.#isNow(row, path))
+      timeComputedFrom(given, inputs, times, outputOf, (row, path) => this.#runs.isNow(row, path))
     );
-  }
-
-  /** True if the field holds a time that the clock has shown during this attempt. */
-  #isNow(row: Tree, path: Path): boolean {
-    return isTimeWithin(partAt(row, path).value, this.#startMs, this.#keys.host.env.clock.nowMs());
-  }
-
-  /** True if the schema checks one of these fields. It strips an unknown field whatever its value is. */
-  #checksAny(given: Tree, paths: readonly Path[]): boolean {
-    const marks = paths.map((path): Edit => [path, MARK]);
-    return marks.length > 0 && this.#outputOf(given, marks) === undefined;
   }
 
   /**
@@ -206,7 +173,7 @@ export class Modification {
     const computed = [...derived, ...added, ...transformed];
     const mayBeRenamed = unknown.length > 0 && added.length > 0;
     if (computed.length === 0 || (kept.length === 0 && !mayBeRenamed)) return [];
-    const again = this.#outputOf(given, editsFrom(output, [...kept, ...unknown, ...added]));
+    const again = this.#runs.outputOf(given, editsFrom(output, [...kept, ...unknown, ...added]));
     if (again === undefined) return computed;
     // A derived field can hide its dependency, as a comparison does. Beside one, no kept field may drift either.
     const steady = derived.length > 0 ? [...computed, ...kept] : computed;
@@ -220,20 +187,20 @@ export class Modification {
    */
   #misledFields(merge: RowMerge, versions: Versions, input: Tree): readonly Path[] {
     const { stored, baseline, given } = versions;
-    const { drifting, edits } = this.#undo(given, versions.output, merge.kept);
+    const { drifting, edits } = this.#runs.undo(given, versions.output, merge.kept);
     // The baseline has also transformed the old values of the changed fields again, so a field may be kept because of
     // one of them.
     const mayBeKeptWrongly = merge.kept.length > 0 && merge.transformed.length > 0;
     if ((drifting.length === 0 && !mayBeKeptWrongly) || baseline === undefined) return [];
-    const output = edits.length === 0 ? versions.output : this.#outputOf(given, edits);
+    const output = edits.length === 0 ? versions.output : this.#runs.outputOf(given, edits);
     if (output === undefined) return edits.map(([path]) => path);
     // Beside a value whose input is not known, such as a hash, no computed field can be trusted.
     const opaque = drifting.filter((path) => !isSameAt(given, output, path));
     const doubts = opaque.length > 0 && this.#computesField(given, versions.output) ? opaque : [];
     if (edits.length === 0 && !mayBeKeptWrongly) return doubts;
-    const undone = this.#undo(input, baseline, [...differencesOf(input, baseline)]);
+    const undone = this.#runs.undo(input, baseline, [...differencesOf(input, baseline)]);
     if (edits.length + undone.edits.length === 0) return doubts;
-    const original = this.#outputOf(input, undone.edits) ?? baseline;
+    const original = this.#runs.outputOf(input, undone.edits) ?? baseline;
     const second = this.#merge({ origin: [], stored, baseline: original, given, output });
     // The second transform can also hide that a field would stay against an added input.
     const restored = this.#forest.treeOf(copyOf(given, edits));
@@ -241,21 +208,6 @@ export class Modification {
     if (outdated !== undefined) throw this.#refusal('stale', outdated);
     const [a, b] = [this.#forest.treeOf(merge.value), this.#forest.treeOf(second.value)];
     return [...differencesOf(a, b), ...doubts];
-  }
-
-  /**
-   * Returns the `paths` that each run changes further, and edits that undo their transforms. `output` is the output for
-   * `row`.
-   */
-  #undo(row: Tree, output: Tree, paths: readonly Path[]): { drifting: Path[]; edits: Edit[] } {
-    const again = paths.length === 0 ? NONE : (this.#outputOf(row, editsFrom(output, paths)) ?? NONE);
-    const drifting = paths.filter((path) => !isSameAt(output, again, path));
-    const edits = drifting.flatMap((path): Edit[] => {
-      const [stored, second, third] = [row, output, again].map((tree) => partAt(tree, path).value);
-      const value = originalInput(stored, second, third);
-      return value === undefined ? [] : [[path, value]];
-    });
-    return { drifting, edits };
   }
 
   /**
@@ -271,7 +223,7 @@ export class Modification {
           paths.map((path) => [path, MARK]),
         ),
       );
-      const result = this.#probe(marked, (value) => this.#forest.treeOf(value));
+      const result = this.#runs.probe(marked, (value) => this.#forest.treeOf(value));
       if (result === undefined) return false;
       if (!result.issues) return paths.some((path) => isSameAt(output, result.value, path));
       const refused = new Set(result.issues.map((issue) => partAt(marked, pathOf(issue))));
@@ -281,56 +233,8 @@ export class Modification {
     return false;
   }
 
-  /** Returns the schema's output for the edited row, or undefined if the schema refuses that. */
-  #outputOf(row: Tree, edits: readonly Edit[]): Tree | undefined {
-    const result = this.#probe(this.#forest.treeOf(copyOf(row, edits)));
-    return result?.issues ? undefined : result?.value;
-  }
-
-  /**
-   * Runs the schema on a row that the caller has not asked to store, so an exception only means that there is no
-   * result.
-   */
-  #probe(
-    row: Tree,
-    treeOf = (value: unknown): Tree => this.#asStored(value),
-    first?: SchemaResult,
-  ): SchemaResult<Tree> | undefined {
-    try {
-      const result = this.#run(row, first);
-      return result.issues ? result : { value: treeOf(result.value) };
-    } catch {
-      return undefined;
-    }
-  }
-
-  /**
-   * Runs the schema on a copy of the row, unless `first` is that run. If the schema refuses the row, this tries its
-   * other forms.
-   */
-  #run(row: Tree, first = validate(this.#schema, copyOf(row))): SchemaResult {
-    const isJson = this.#keys.encodings.valueEncoding === 'json';
-    return withInputForms(row, first, isJson, (edits) => validate(this.#schema, copyOf(row, edits)));
-  }
-
-  /** Returns the value as a read would decode it. */
-  #asStored(value: unknown): Tree {
-    const { format } = this.#keys;
-    const bytes = encodedRow(this.#keys, this.#key, value);
-    return this.#forest.treeOf(format.valueFrom(bytes, this.#key));
-  }
-
   #refusal(obstacle: Obstacle, path: Path): Error {
     const [message, hint] = OBSTACLES[obstacle];
-    return this.#error([{ message, path: path.map((key) => ({ key: key as PropertyKey })) }], hint);
-  }
-
-  #error(issues: readonly SchemaIssue[], hint: string | undefined): Error {
-    return invalidRow(this.#keys, this.#key, issues, hint);
+    return this.#runs.refusal(path, message, hint);
   }
 }
-
-const isSameAt = (a: Tree, b: Tree, path: Path): boolean => partAt(a, path).id === partAt(b, path).id;
-
-const editsFrom = (source: Tree, paths: readonly Path[]): Edit[] =>
-  paths.map((path) => [path, partAt(source, path).value]);

@@ -7,6 +7,7 @@ import { isMap, isSet } from 'node:util/types';
 import type { CollectionKeys } from '../collection-keys.js';
 import type { SchemaResult, StandardSchema } from '../standard-schema.js';
 import { Modification } from './modification.js';
+import { SchemaRuns } from './schema-runs.js';
 import { validate } from './validate.js';
 import { copyOfValue, kindOf } from './value-tree.js';
 
@@ -35,7 +36,7 @@ export function modifiedOutput(
     // The caller has not asked to store the old row, so this exception only means that the row has no baseline.
   }
   const before = format.valueFrom(stored, key);
-  return new Modification(keys, schema, key, startMs).rowOf(before, result, { output, baseline });
+  return new Modification(new SchemaRuns(keys, schema, key, startMs)).rowOf(before, result, { output, baseline });
 }
 
 /**

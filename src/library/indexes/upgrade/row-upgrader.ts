@@ -1,6 +1,6 @@
 /** Computes the new value of a row, for the trial and for the steps of an upgrade. */
 
-import { NokvError } from '../../../base/errors.js';
+import { NokvError, SchemaError } from '../../../base/errors.js';
 import { VALUE_BYTES_MAX } from '../../../base/limits.js';
 import { isError, isPromiseLike } from '../../../base/realms.js';
 import type { ByteRow } from '../../queries/row-source.js';
@@ -12,7 +12,7 @@ import { keyDetail } from '../format/row-layout.js';
 import { versionOf } from '../format/row-version.js';
 import type { IndexHost } from '../host.js';
 import { encodedRow } from '../schema/encoded-row.js';
-import { invalidRow, validate } from '../schema/validate.js';
+import { upgradedOutput } from '../schema/upgraded-output.js';
 import type { AnyDefineOptions, UpgradeFunction } from '../types.js';
 
 export class RowUpgrader {
@@ -61,9 +61,7 @@ export class RowUpgrader {
     const key = keyOf();
     let row = format.valueFromPart(value, 0, value.length, key);
     for (const fn of this.#functions.slice(version - this.#from)) row = mustBeRow(fn(row, keyOf()));
-    const result = schema && validate(schema, row);
-    if (result?.issues) throw invalidRow(keys, key, result.issues);
-    const bytes = encodedRow(keys, key, result === undefined ? row : result.value);
+    const bytes = encodedRow(keys, key, schema ? upgradedOutput(keys, schema, key, value, row) : row);
     if (bytes.length > VALUE_BYTES_MAX) throw new RangeError(`the new row exceeds ${VALUE_BYTES_MAX} bytes`);
     const refusal = this.#key?.refusalOf(stored, indexedValue(keys, bytes));
     if (refusal !== undefined) throw (this.#keyRefusal = refusal);
@@ -77,9 +75,10 @@ export class RowUpgrader {
     const what = `Cannot upgrade key ${keys.shownKey(stored)} of collection "${keys.name}" to version ${version}`;
     const reason = (isError(cause) ? cause.message : String(cause)).replace(/^Cannot/, 'cannot');
     const known = cause instanceof NokvError ? cause.details : {};
+    const advice = cause instanceof SchemaError ? cause.hint : cause === this.#keyRefusal && cause && MOVING_ROWS;
     return new NokvError('NOKV_INVALID', `${what}: ${reason}`, {
       details: { ...known, collection: keys.name, key: keyDetail(keys, stored), version },
-      hint: `${this.#state} ${fix}${cause !== undefined && cause === this.#keyRefusal ? `. ${MOVING_ROWS}` : ''}`,
+      hint: `${this.#state} ${fix}${typeof advice === 'string' ? `. ${advice}` : ''}`,
       cause,
     });
   }
