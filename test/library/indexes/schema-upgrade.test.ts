@@ -3,6 +3,7 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { z } from 'zod';
 import { open } from '../../../src/index.js';
+import { storedKey } from '../../conformance/forms.js';
 
 type Row = Record<string, unknown>;
 type Upgrade = (row: Row) => Row;
@@ -20,11 +21,11 @@ const o = z.object;
 async function stored(row: Row, valueEncoding = 'object') {
   const db = await open(':memory:');
   onTestFinished(() => db.close());
-  const old = await db.define<string, Row>('rows', { valueEncoding } as object);
+  const old = await db.define<string, Row>('rows', { keyEncoding: 'utf8', valueEncoding } as object);
   await old.put('k', row);
   const upgrade = async (schema: z.ZodType, fn: Upgrade): Promise<unknown> =>
     (await db.define<string, Row>('rows', { schema, version: 2, upgrade: { 2: fn } } as object)).get('k');
-  return { old, upgrade };
+  return { db, old, upgrade };
 }
 
 it.each<[string, Row, z.ZodType, Upgrade, Row]>([
@@ -102,7 +103,7 @@ it.each<[string, Row, z.ZodType, Upgrade, string, string]>([
   const { old, upgrade } = await stored(row);
   const refusal = { code: 'NOKV_INVALID', details: { field }, hint: expect.stringContaining(hint) as string };
   await expect(upgrade(schema, fn)).rejects.toMatchObject(refusal);
-  expect(await old.get('k')).toEqual(row);
+  expect(old.get('k')).toEqual(row);
 });
 
 it.each([1, 100])('a schema without the transform lets the function apply the factor %i', async (factor) => {
@@ -110,4 +111,14 @@ it.each([1, 100])('a schema without the transform lets the function apply the fa
   const fn: Upgrade = ({ a }) => ({ n: factor * (a as number) });
   await upgrade(o({ n: z.number() }), fn);
   expect(await upgrade(o({ n: cents }), fn)).toEqual({ n: 2 * factor });
+});
+
+it('the trial refuses a row whose custom version would hide its new value', async () => {
+  const { db, old, upgrade } = await stored({ a: 1 }, 'json');
+  const key = storedKey(['rows', '\0r'], 'raw');
+  await db.put(key, '{}', { keyEncoding: 'stored', version: 1e9 });
+  await expect(upgrade(o({}), same)).rejects.toThrow('custom version 1000000000');
+  expect(old.get('raw')).toEqual({});
+  await db.del(key, { keyEncoding: 'stored', version: 2e9 });
+  expect(await upgrade(o({}), same)).toEqual({ a: 1 });
 });

@@ -4,6 +4,7 @@
  * that are written behind it.
  */
 
+import type { RowEntry } from '../../../base/arguments/types.js';
 import { MIB } from '../../../base/limits.js';
 import type { ByteRow } from '../../queries/row-source.js';
 import { idOf, type LiveIndex } from '../collection-keys.js';
@@ -69,7 +70,11 @@ export class Trial {
         if (!isStillTried(now, this.#old)) return undefined;
         const state: TriedState = { versionOf: rowVersionsOf(keys, now), getMany: (stored) => reads.getMany(stored) };
         const read = await readStep(reads, { prefix: keys.format.prefix }, from);
-        for (const row of read.rows) await this.tryRow(row, state);
+        const seq = keys.host.direct?.read().seq;
+        for (const row of read.rows) {
+          if (seq !== undefined) this.#mustBeWritable(row, await reads.getEntry(row.key), seq);
+          await this.tryRow(row, state);
+        }
         return read;
       });
       if (step === undefined) return;
@@ -101,6 +106,14 @@ export class Trial {
       this.#claimants.set(claim, id);
       this.#claimBytes += claim.length + id.length + BYTES_PER_CLAIM;
     }
+  }
+
+  /** Refuses a row whose custom version is above `seq`, because the database would refuse the step that rewrites it. */
+  #mustBeWritable({ key }: ByteRow, entry: RowEntry | undefined, seq: number): void {
+    if (entry === undefined || entry.version <= seq) return;
+    const cause = new RangeError(`a raw write has given the row the custom version ${entry.version}`);
+    const fix = "Delete its stored key with keyEncoding: 'stored' and a higher version. Then call define again";
+    throw this.#upgrader.failure(key, cause, fix);
   }
 
   /** Upgrades a row, and returns its entries in the declared indexes. */
