@@ -28,7 +28,7 @@ const FAMILIES = [0, locksOf(FAMILY_DEFAULT), FAMILY_DEFAULT - 1, FAMILY_SYSTEM 
  */
 const KEYS = [Buffer.of(), Buffer.of(255), Buffer.alloc(KEY_BYTES_MAX), Buffer.alloc(KEY_BYTES_MAX + 1)];
 /** Strings that the wire encodes as a number. */
-const ENUMS = new Set(['kind', 'type', 'step', 'role', 'isolation', 'format', 'update']);
+const ENUMS = new Set(['kind', 'type', 'step', 'role', 'isolation', 'format', 'update', 'subject']);
 
 function extremesOf(value: unknown, name: string): readonly unknown[] {
   if (typeof value === 'number') return name === 'family' ? FAMILIES : NUMBERS;

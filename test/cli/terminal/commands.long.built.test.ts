@@ -32,6 +32,8 @@ const SPINNER = /^[⠀-⣿] /;
 /** Durations, times and the free space of the disk change between two runs. */
 const CHANGING =
   /\b[\d.,]+ (?:[mu]?s|m)\b(?: \d+ s\b)?|\d{4}-\d\d-\d\dT[\d:.]+Z|[\d.]+ [KMGT]iB free|free [\d.]+ [KMGT]iB/g;
+/** PD extends its bound of timestamps every few seconds, which advances this column of `pd members`. */
+const APPLIED_INDEX = /(?<= leader \d+ )[\d,]+(?= healthy)/g;
 
 /** Returns the text of a session without its line breaks, its directory, and the figures that change between runs. */
 function factsOf(session: Session): string {
@@ -39,6 +41,7 @@ function factsOf(session: Session): string {
     .replaceAll(/\s+/g, ' ')
     .replaceAll(/run-\w{6}/g, 'DIR')
     .replaceAll(CHANGING, 'N')
+    .replaceAll(APPLIED_INDEX, 'N')
     .trim();
 }
 
