@@ -6,6 +6,7 @@
 import { setImmediate } from 'node:timers';
 import type { Connection, ConnectionHandler, Env, MemberSite, OwnerSite } from '../../../src/base/env.js';
 import { errorToPlain, IoError } from '../../../src/base/errors.js';
+import { hasFeature, VERSIONS } from '../../../src/base/features.js';
 import { HEAD_NAME } from '../../../src/base/member-site.js';
 import { ThreadMemory } from '../../../src/base/thread-memory.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
@@ -95,7 +96,7 @@ export class LocalMachine {
   isHolderAlive = false;
   readonly #options: SimEnvOptions;
   readonly #listeners = new Map<string, Accept>();
-  readonly #announced = new Set<object>();
+  readonly #announced = new Set<{ readonly version: number }>();
   #seed: number;
 
   /** A machine on a used disk needs another `seed` than its predecessors, or its processes would repeat their ids. */
@@ -164,7 +165,7 @@ export class LocalMachine {
       isOwnerless: async () => !this.#listeners.has(workdir),
       openHead: () => (this.fs.stat(head) === undefined ? undefined : this.fs.open(head, 'read')),
       announce: async () => {
-        const presence = { close: async () => void this.#announced.delete(presence) };
+        const presence = { version: VERSIONS.member.newest, close: async () => void this.#announced.delete(presence) };
         this.#announced.add(presence);
         return presence;
       },
@@ -196,7 +197,8 @@ export class LocalMachine {
       },
       createHead: () => this.fs.open(head, this.fs.stat(head) === undefined ? 'create' : 'update'),
       livingMembers: async () => [...this.#announced].map(() => 'a simulated member'),
-      hasOlderMember: () => Promise.resolve(false),
+      hasOlderMember: async () =>
+        [...this.#announced].some(({ version }) => !hasFeature('member', version, 'objectRows')),
       sweep: async () => undefined,
       ...(this.block && { block: this.block }),
     };

@@ -7,6 +7,7 @@ import { LocalMachine } from './local-machine.js';
 import { killOwner } from './owner-death.js';
 
 const { oldest, newest } = VERSIONS.member;
+const offer = (version: number): void => void Object.assign(VERSIONS.member, { newest: version });
 
 async function expectOnlyMsgpack(machine: LocalMachine, db: Db): Promise<void> {
   expect((await machine.settled(db.define('users'), 100)).valueEncoding).toBe('msgpack');
@@ -25,7 +26,6 @@ test('an owner of 0.10.0 keeps the default msgpack', async () => {
 test('a member of 0.10.0 keeps the default msgpack until it leaves', async () => {
   const machine = new LocalMachine();
   const { db } = await machine.open();
-  const offer = (version: number): void => void Object.assign(VERSIONS.member, { newest: version });
   onTestFinished(() => offer(newest));
   offer(oldest);
   const old = await machine.open();
@@ -37,16 +37,21 @@ test('a member of 0.10.0 keeps the default msgpack until it leaves', async () =>
   expect((await db.define('users')).valueEncoding).toBe('msgpack');
 });
 
-test('a member that lives without a connection counts as one of 0.10.0', async () => {
+test('a member that lives without a connection counts only if it has announced itself as 0.10.0 does', async () => {
   const machine = new LocalMachine();
   const { db } = await machine.open();
-  const { env } = machine.start();
-  const absent = await (await env.memberSite!('/db', env)).announce();
+  const announce = async () => {
+    const { env } = machine.start();
+    return (await env.memberSite!('/db', env)).announce();
+  };
+  onTestFinished(() => offer(newest));
+  offer(oldest);
+  const old = await announce();
+  offer(newest);
+  await announce();
   await expectOnlyMsgpack(machine, db);
-  const defining = db.define('orders');
-  await machine.quiet();
-  await absent.close();
-  expect((await machine.settled(defining)).valueEncoding).toBe('object');
+  await old.close();
+  expect((await machine.settled(db.define('orders'))).valueEncoding).toBe('object');
 });
 
 test('an owner of 0.10.0 that takes over gets no write of object rows', async () => {
