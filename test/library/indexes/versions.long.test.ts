@@ -4,6 +4,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { z } from 'zod';
 import { VERSIONS } from '../../../src/base/features.js';
 import { MIB } from '../../../src/base/limits.js';
+import type { Db } from '../../../src/index.js';
 import { CollectionLayout } from '../../../src/library/indexes/collection-keys.js';
 import type { AnyDefineOptions } from '../../../src/library/indexes/types.js';
 import type { Database, DefinedCollection } from '../../../src/library/types/database.js';
@@ -429,6 +430,23 @@ it('bounds a step by the size of the new rows', async () => {
   const upgrade = { 2: () => ({ text: 'x'.repeat(0.9 * MIB) }) };
   await settled(define(db, { version: 2, upgrade, onProgress: ({ rows, isTrial }) => isTrial ?? done.push(rows) }));
   expect(done).toEqual([2, 4, 5]);
+});
+
+it('reads rows of version 1 below a sequence number whose definition a compaction has removed', async () => {
+  const { db, settled } = await start('one process');
+  const scenario = async (embedded: Db): Promise<void> => {
+    const rows = await embedded.define<string, Row>('rows', ENCODINGS);
+    await rows.put('a', { price: 1 });
+    const version = rows.getEntry('a')!.version;
+    await rows.index('byPrice', { fields: ['price'] });
+    await embedded.compact();
+    expect(rows.get('a', { version })).toEqual({ price: 1 });
+    expect(await rows.count({ version })).toBe(1);
+    const transaction = embedded.begin({ readVersion: version });
+    expect(transaction.in(rows).get('a')).toEqual({ price: 1 });
+    transaction.rollback();
+  };
+  await settled(scenario(db as unknown as Db));
 });
 
 it('tells a read-only program to wait for one that may write', async () => {

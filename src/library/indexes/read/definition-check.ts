@@ -25,15 +25,18 @@ export function mustFitRows(keys: CollectionLayout, definition: Uint8Array | und
  * options that select a past state. @throws (rejects) as `mustFitRows`
  */
 export function mustFitState(
-  keys: CollectionLayout,
+  keys: CollectionKeys,
   definition: Uint8Array | undefined,
   reads: ByteReads,
   at?: object,
 ): Awaitable<void> {
   if (definition !== undefined) return mustFitRows(keys, definition, true);
-  // Without a snapshot, the rows may belong to a collection that has been defined since the first read.
-  const checkAgain = (): Awaitable<void> =>
-    andThen(reads.get(keys.definitionKey, at), (bytes) => mustFitRows(keys, bytes, true));
+  // Without a snapshot, the rows may belong to a collection that has been defined since the first read. A read with
+  // `version` or `readVersion` also misses a definition that has been overwritten and compacted since. If the latest
+  // definition has version 1, so have all earlier rows.
+  const readAgain = (): Awaitable<Uint8Array | undefined> =>
+    keys.form.version === undefined ? keys.host.store.get(keys.definitionKey) : reads.get(keys.definitionKey, at);
+  const checkAgain = (): Awaitable<void> => andThen(readAgain(), (bytes) => mustFitRows(keys, bytes, true));
   return andThen(hasRows(reads, keys.format.prefix, at), (isFound) => (isFound ? checkAgain() : undefined));
 }
 
