@@ -1,11 +1,17 @@
 /** An administrator steers a running cluster. The simulator's drill checks expiry, repairs and a failover of PD. */
 
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { IoError } from '../../src/base/errors.js';
 import { MIB } from '../../src/base/limits.js';
 import { Prng } from '../../src/base/prng.js';
 import { EVICTIONS_MAX, NO_STEERING } from '../../src/cluster/rpc/messages/steering.js';
+import { AdminSession } from '../../src/library/client/admin/admin-session.js';
+import type { ClusterSettings } from '../../src/library/client/admin/cluster-settings.js';
+import type { SteeringChange } from '../../src/library/client/admin/steer.js';
+import { ConnectionPool } from '../../src/library/client/routing/connection-pool.js';
 import { diagnoseCluster } from '../../src/tools/diagnose/checks/cluster-checks.js';
 import { ClusterSurveyor } from '../../src/tools/diagnose/cluster-surveyor.js';
+import { wrapMethod } from '../support/patch.js';
 import { FOUR_REGIONS, type SimulatedCluster, startCluster, timesOf } from '../support/simulated-cluster.js';
 import { credentialsOf, SecuredWorld } from './access/secured-world.js';
 
@@ -101,8 +107,13 @@ it('refuses an eviction that would make the record forget an active one, until t
   await world.pass(3_000);
   await evict(world, 1);
   // The later entries of removed stores fill the record. They have ended, but a merge drops the oldest entry.
-  const ended = Array.from({ length: EVICTIONS_MAX - 1 }, (_, i) => ({ storeId: 100 + i, value: 0, revision: 2 + i }));
   const { cluster } = world.nodes.get(1)!;
+  const next = cluster.record.steering!.evictions[0]!.revision + 1;
+  const ended = Array.from({ length: EVICTIONS_MAX - 1 }, (_, i) => ({
+    storeId: 100 + i,
+    value: 0,
+    revision: next + i,
+  }));
   await world.settled(cluster.merge({ ...cluster.record, steering: { ...NO_STEERING, evictions: ended } }));
   await world.pass(3_000);
   const evicted = async (): Promise<unknown> =>
@@ -115,6 +126,64 @@ it('refuses an eviction that would make the record forget an active one, until t
   await evict(world, 1);
   await evict(world, 2);
   expect(await evicted()).toEqual(['store 1', 'store 2']);
+});
+
+it('lets a change win over an earlier one that has reached only a minority', async () => {
+  const world = await startCluster({ times: TIMES, pd: { schedule: {} } });
+  await world.pass(3_000);
+  const steer = (change: SteeringChange): Promise<ClusterSettings> => world.settled(world.admin().steer(change));
+  // The changes reach only store 3, which dies before it has passed them on.
+  const others = ([1, 2, 'pd'] as const).map((node) => world.machine(node));
+  const links = world.cut(world.machine(3), others);
+  const { cluster } = world.nodes.get(3)!;
+  const stop = wrapMethod(AdminSession.prototype, 'send', function (original, address, call, options) {
+    const isLost = call.kind === 'record' && call.merge !== undefined && address !== world.address(3);
+    return isLost ? Promise.reject(new Error('lost')) : original.call(this, address, call, options);
+  });
+  onTestFinished(stop);
+  const changes = (durationMs: number, rate: number): SteeringChange[] => [
+    { kind: 'evict', storeId: 1, durationMs },
+    { kind: 'pause', durationMs },
+    { kind: 'snapshot-rate', value: rate },
+  ];
+  for (const change of changes(HOUR_MS, 9 * MIB)) await expect(steer(change)).rejects.toThrow('on most stores');
+  expect(cluster.record.steering?.evictions).toHaveLength(1);
+  world.kill(3);
+  stop();
+  await world.pass(1_000);
+  for (const change of changes(0, MIB)) await steer(change);
+
+  for (const link of links) link.heal();
+  await world.restart(3);
+  await world.pass(3_000);
+  for (const node of world.nodes.values()) {
+    const ended = { pause: { value: 0 }, snapshotRate: { value: MIB }, evictions: [{ storeId: 1, value: 0 }] };
+    expect(node.cluster.record.steering).toMatchObject(ended);
+  }
+});
+
+it('waits only once for a store that does not answer', async () => {
+  const world = await startCluster({ times: TIMES, pd: { schedule: {} } });
+  await world.pass(3_000);
+  const frozen = world.address(2);
+  let dials = 0;
+  const stop = wrapMethod(ConnectionPool.prototype, 'connect', async function (original, endpoint) {
+    if (endpoint.address !== frozen) return original.call(this, endpoint);
+    dials++;
+    throw new IoError({ op: 'connect', path: frozen, errno: 'ETIMEDOUT' });
+  });
+  onTestFinished(stop);
+  // If a user gives the address of that store first, discovery has to try it before it can begin.
+  for (const [addresses, expected] of [
+    [world.addresses, 1],
+    [[frozen, world.address(1)], 2],
+  ] as const) {
+    dials = 0;
+    const steered = world.admin({}, [...addresses]).steer({ kind: 'pause', durationMs: HOUR_MS });
+    const problems = (await world.settled(steered)).nodes.filter(({ problem }) => problem !== '');
+    expect(problems).toMatchObject([{ name: 'store 2', problem: expect.stringContaining('ETIMEDOUT') as string }]);
+    expect(dials).toBe(expected);
+  }
 });
 
 it('pauses balancing while PD is down, and refuses bad values', async () => {

@@ -6,7 +6,7 @@
  */
 
 import type { Env, SharedSecret } from '../../../base/env.js';
-import { hasCode, NokvError } from '../../../base/errors.js';
+import { hasCode, IoError, NokvError } from '../../../base/errors.js';
 import { backoffMs } from '../../../base/time/backoff.js';
 import { Poller } from '../../../base/time/poll.js';
 import { addressOf, isWildcard } from '../../../cluster/rpc/address.js';
@@ -208,10 +208,14 @@ export class AdminSession {
   async clusterStatus(regionId = 0, addresses = this.addresses): Promise<ClusterStatus> {
     const first = await this.#firstStatus(addresses, regionId);
     const nodes: { readonly store: StoreAddress; readonly status: NodeStatus | undefined }[] = [];
+    const dialTimeouts = new Map<string, Error>();
     const isNew = ({ storeId }: StoreAddress): boolean => nodes.every(({ store }) => store.storeId !== storeId);
     for (let next = first.stores; next.length > 0;) {
       const requests = next.map(async (store) => {
-        const status = await this.nodeStatus(store.address, { regionId }).catch(() => undefined);
+        const status = await this.nodeStatus(store.address, { regionId }).catch((error: unknown) => {
+          if (error instanceof IoError && error.errno === 'ETIMEDOUT') dialTimeouts.set(store.address, error);
+          return undefined;
+        });
         return { store, status };
       });
       nodes.push(...(await Promise.all(requests)));
@@ -219,7 +223,7 @@ export class AdminSession {
       next = [...new Map(listed.map((store) => [store.storeId, store])).values()];
     }
     nodes.sort((a, b) => a.store.storeId - b.store.storeId);
-    return new ClusterStatus(new Map(nodes.map(({ store, status }) => [store.address, status])));
+    return new ClusterStatus(new Map(nodes.map(({ store, status }) => [store.address, status])), dialTimeouts);
   }
 
   /**

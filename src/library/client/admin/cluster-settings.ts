@@ -60,10 +60,14 @@ export interface VersionChange {
 
 /** Reads the record of every node that the stores or PD know. */
 export async function readSettings(session: AdminSession): Promise<ClusterSettings> {
-  const statuses = await withoutRemovedStores(session, (await session.clusterStatus()).nodes);
+  const { nodes: discovered, dialTimeouts } = await session.clusterStatus();
+  const statuses = await withoutRemovedStores(session, discovered);
   const answered = [...statuses].filter((one): one is [string, NodeStatus] => one[1] !== undefined);
   const relays = [...session.addresses, ...answered.map(([address]) => address)];
-  const pd = await nodesKnownToPd(relays, session);
+  const pd = await nodesKnownToPd(
+    relays.filter((relay) => !dialTimeouts.has(relay)),
+    session,
+  );
   const addressOfStore = new Map<number, string>();
   for (const [, { regions, stores }] of answered) {
     // A store that holds a replica is listed even if no node knows its address.
@@ -76,7 +80,9 @@ export async function readSettings(session: AdminSession): Promise<ClusterSettin
   for (const [address, { storeId }] of answered) addressOfStore.set(storeId, address);
   const sorted = [...addressOfStore].sort(([a], [b]) => a - b);
   const nodes = await Promise.all(
-    sorted.map(([storeId, address]) => exchangeRecord({ storeId, address }, session, undefined)),
+    sorted.map(([storeId, address]) =>
+      exchangeRecord({ storeId, address }, session, undefined, dialTimeouts.get(address)),
+    ),
   );
   const { clusterId: name } = answered[0]?.[1] ?? (await session.nodeStatus(relays[0] ?? ''));
   return { name, ...merged(nodes), pdProblem: pd.problem, wallMs: medianWallMs(statuses) ?? session.env.clock.nowMs() };
@@ -241,17 +247,20 @@ function merged(nodes: readonly NodeVersion[]): Pick<ClusterSettings, 'record' |
 }
 
 /**
- * Reads one node's record, after the node has merged `merge` into it. A failure is reported in `problem`.
+ * Reads one node's record, after the node has merged `merge` into it. A failure is reported in `problem`. If a
+ * connection attempt has just failed with `dialTimeout`, the function reports that error instead of waiting again.
  * @throws NokvError NOKV_DENIED if the caller may not change the record
  */
 async function exchangeRecord(
   { storeId, address }: StoreAddress,
   session: AdminSession,
   merge: ClusterRecord | undefined,
+  dialTimeout?: Error,
 ): Promise<NodeVersion> {
   const name = isPdStore(storeId) ? `pd ${pdMemberOf(storeId)}` : `store ${storeId}`;
   const node = { storeId, address, name, versionMax: 0, record: undefined, problem: '' };
   if (address === '') return { ...node, problem: 'its address is not known' };
+  if (dialTimeout !== undefined) return { ...node, problem: dialTimeout.message };
   try {
     const expected = { clusterId: '', storeId };
     const result = await session.call('record', address, { kind: 'record', merge }, { expected });

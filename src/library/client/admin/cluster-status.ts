@@ -38,10 +38,13 @@ export interface ObservedRegion {
  */
 export class ClusterStatus {
   readonly nodes: Statuses;
+  /** The errors of the addresses at which a connection attempt has timed out, as it does at a frozen node. */
+  readonly dialTimeouts: ReadonlyMap<string, Error>;
   readonly #routes = new Routes();
 
-  constructor(nodes: Statuses) {
+  constructor(nodes: Statuses, dialTimeouts: ReadonlyMap<string, Error> = new Map()) {
     this.nodes = nodes;
+    this.dialTimeouts = dialTimeouts;
     for (const status of nodes.values()) if (status !== undefined) this.#routes.learn(status);
   }
 

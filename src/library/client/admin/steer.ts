@@ -8,7 +8,7 @@ import { hasCode, NokvError } from '../../../base/errors.js';
 import { hasFeature } from '../../../base/features.js';
 import { SNAPSHOT_RATE_MIN } from '../../../base/limits.js';
 import { LOG_LEVELS } from '../../../base/text/log-line.js';
-import type { Setting } from '../../../cluster/rpc/messages/setting.js';
+import { REVISION_MAX, type Setting } from '../../../cluster/rpc/messages/setting.js';
 import {
   activeSteering,
   evictionLeftMs,
@@ -24,6 +24,8 @@ import { pdMembers } from './stores.js';
 
 const DURATION_MS_MIN = 1_000;
 const DURATION_MS_MAX = 30 * 86_400_000;
+/** Clocks that are far ahead must not use up the revisions. */
+const TIMED_REVISION_MAX = REVISION_MAX - 2 ** 24;
 
 /** A duration of 0 ends an eviction or a pause. The value `default` makes each node follow its flag again. */
 export type SteeringChange =
@@ -90,10 +92,21 @@ async function mustHavePd(what: string, { nodes }: ClusterSettings, session: Adm
   throw new NokvError('NOKV_INVALID', `Cannot ${what}: the cluster has no PD, so nothing is balanced`);
 }
 
+/**
+ * A failed command may have left the next revision on a minority that this command cannot see. The wall time in seconds
+ * orders the two changes, so that the failed one does not win when that minority returns.
+ */
+function revisionAfter(revision: number, wallMs: number): number {
+  return Math.max(revision + 1, Math.min(Math.floor(wallMs / 1000), TIMED_REVISION_MAX));
+}
+
 function changed(what: string, settings: ClusterSettings, change: SteeringChange): Steering {
   const { record, wallMs } = settings;
   const steering = record.steering ?? NO_STEERING;
-  const next = ({ revision }: Setting, value: number): Setting => ({ value, revision: revision + 1 });
+  const next = ({ revision }: Setting, value: number): Setting => ({
+    value,
+    revision: revisionAfter(revision, wallMs),
+  });
   const endOf = (durationMs: number): number => (durationMs === 0 ? 0 : Math.round(wallMs + durationMs));
   switch (change.kind) {
     case 'evict':
@@ -118,7 +131,7 @@ function withEviction(what: string, settings: ClusterSettings, storeId: number, 
   if (!isKnown) {
     throw new NokvError('NOKV_NOT_FOUND', `There is no store ${storeId}`, { hint: 'See nokv cluster info' });
   }
-  const revision = 1 + Math.max(0, ...steering.evictions.map((one) => one.revision));
+  const revision = revisionAfter(Math.max(0, ...steering.evictions.map((one) => one.revision)), wallMs);
   const after = mergeSteering(steering, { ...steering, evictions: [{ storeId, value: endMs, revision }] }) as Steering;
   const activeAfter = activeSteering(after, wallMs);
   const dropped = activeSteering(steering, wallMs)?.evictions.find(
