@@ -173,7 +173,7 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
       const { bytePlaceOf } = await import('../../library/client/typed/byte-place.js');
       return bytePlaceOf(new ClusterClient(env, calls, nodes));
     });
-    const beforeWrites = (): Promise<void> => marks.before(env.fs, files);
+    const beforeWrites = (): Promise<void> => marks.before(env, files, signal);
     return this.withProgress({ label: 'Ingesting', total }, (onProgress) =>
       marks.after(ingestFilesIntoCluster(env, calls, files, { ...options, beforeWrites, onProgress })),
     );

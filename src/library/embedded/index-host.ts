@@ -32,6 +32,7 @@ export function indexHostOf(db: ViewedDb, prefix: Uint8Array, viewOf: (format: R
     getMany: (keys, options) => db.getMany(keys, options),
     scan: (options) => db.scan(options),
     snapshot: () => db.snapshot(),
+    batch: (operations) => db.batch(operations),
     count: (range, options) => bytes.count(range, options),
     begin: (options) => db.begin(options) as unknown as HostTransaction,
     view: ((fn, options) => db.view((rows) => fn(rows as unknown as HostTransaction), options)) as ByteStore['view'],

@@ -7,6 +7,7 @@ import { type Definition, encodeDefinition, type RowForm } from './format/defini
 import { isSameKey, type KeyFields, MOVING_ROWS, mustHoldKey, otherKey, shownKeyFields } from './format/row-key.js';
 import type { IndexHost } from './host.js';
 import { hasRows } from './maintenance/steps.js';
+import { mustHaveNoIngest } from './upgrade/ingest-lease.js';
 
 /** Returns why a definition cannot have format 3 yet, and the step that allows it. */
 export const olderReleaseOf = ({ isEmbedded }: IndexHost): [reason: string, step: string] =>
@@ -31,7 +32,8 @@ export async function mustAllowKey(host: IndexHost, collection: string, form: Ro
 /**
  * Returns a stored definition that has the requested key, if there is one. A collection without a key and without rows
  * gets it here. Every writer validates the definition, so no row can slip in unchecked.
- * @throws (rejects) NokvError NOKV_INVALID if the collection has another key, or rows but no key; as `mustAllowKey`
+ * @throws (rejects) NokvError NOKV_INVALID if the collection has another key, rows but no key, or a running ingest;
+ * as `mustAllowKey`
  */
 export async function withKey(
   host: IndexHost,
@@ -54,6 +56,7 @@ export async function withKey(
         hint: `Raise the option version, and give an upgrade function that copies the key of each row into its fields. ${MOVING_ROWS}`,
       });
     }
+    await mustHaveNoIngest(keys, transaction);
     transaction.put(keys.definitionKey, encodeDefinition({ ...now, key }));
     return { ...now, key };
   }, OWN_SYNC);

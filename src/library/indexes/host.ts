@@ -4,7 +4,7 @@
  */
 
 import type { StrayWrites } from '../../base/arguments/stray-writes.js';
-import type { Durability, RowEntry, WriteOptions } from '../../base/arguments/types.js';
+import type { BatchInput, Durability, RowEntry, WriteOptions } from '../../base/arguments/types.js';
 import type { Awaitable } from '../../base/awaitable.js';
 import type { Env } from '../../base/env.js';
 import type { TransactionLayer } from '../../base/rows/transaction-layer.js';
@@ -197,6 +197,7 @@ export interface RunOptions extends WriteOptions {
 export interface ByteStore extends ByteReads {
   readonly strayWrites: StrayWrites;
   snapshot(): Awaitable<{ close(): void }>;
+  batch(operations: readonly BatchInput[]): Promise<void>;
   count(range: ByteRange, options?: { readonly signal?: AbortSignal }): Promise<number>;
   /** A cluster client may lack this method, because its `get` does not block. */
   getAsync?(key: Uint8Array, options?: object): Promise<Uint8Array | undefined>;

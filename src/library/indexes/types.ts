@@ -175,7 +175,7 @@ export interface CollectionCheck {
    */
   readonly strayRows: number;
   /**
-   * The number of rows whose fields contradict their key. Only an ingest or a raw write can store such a row. A
+   * The number of rows whose fields contradict their key. Only a raw write can store such a row. A
    * collection without the option `key` lacks this property.
    */
   readonly misplacedRows?: number;

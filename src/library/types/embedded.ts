@@ -225,6 +225,8 @@ export interface Db<K = Uint8Array, V = Uint8Array> extends RowCalls<K, V> {
    * overlap each other. Their rows are newer than every write before the call. If they have keys of a defined
    * collection, its indexes cannot be read until you call its `rebuild`. See docs/guides/external-tables.md.
    * @throws NOKV_INVALID if the files overlap, or if a higher custom version would hide one of their rows.
+   * @throws NOKV_INVALID if their rows contradict the `version` or the `key` of a defined collection.
+   * @throws NOKV_UNHEALTHY if the rows are ingested, but a defined collection needs the step that the hint names.
    * @throws NOKV_NOT_FOUND if a file does not exist.
    * @throws NOKV_CORRUPTION or NOKV_FORMAT if a file is corrupt or too new. The error names it.
    * @throws NOKV_IO or NOKV_READ_ONLY if the workdir cannot be written.

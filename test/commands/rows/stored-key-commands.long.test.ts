@@ -407,6 +407,32 @@ it('a backup is restored into both shapes, and a cluster takes an undo, an impor
   await expectMarks(users);
 });
 
+it('an ingest into a cluster refuses a misplaced row, and keeps an upgrade out', async () => {
+  const home = temporaryDirectory();
+  const { addresses } = await startThreeStores();
+  const client = await connect(addresses);
+  onTestFinished(() => client.close());
+  const ingest = async (email: string) => {
+    const writer = openTableWriter(join(home, email));
+    writer.put(storedKey(['users', '\0r'], 'a'), JSON.stringify({ email }));
+    return run(SstIngest, [...(await writer.finish()).map(({ file }) => file), '--cluster', addresses.join(',')]);
+  };
+  const users = await defineUsers(client, { key: 'email' });
+  const byEmail = await users.index('email', EMAIL);
+  expect(await ingest('b')).toMatchObject({ status: 2, stderr: expect.stringContaining('does not match') as string });
+  expect([await users.count(), await byEmail.get(['b'])]).toEqual([0, undefined]);
+
+  const upgrade = () => defineUsers(client, { version: 2, upgrade: { 2: (row: object) => ({ ...row, joined: 2 }) } });
+  const spy = vi.spyOn(IngestMarks.prototype, 'before');
+  spy.mockImplementation(async function (this: IngestMarks, ...args) {
+    spy.mockRestore();
+    await this.before(...args);
+    await expect(upgrade()).rejects.toThrow('an ingest into it has not finished');
+  });
+  expect(await ingest('a')).toMatchObject({ status: 0 });
+  expect(await (await upgrade()).get('a')).toEqual({ email: 'a', joined: 2 });
+});
+
 describe('an import of a defined collection beside plain rows of the same name', () => {
   const plainOf = (db: Database) => db.collection('users', ENCODINGS);
 

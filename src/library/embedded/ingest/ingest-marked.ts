@@ -39,7 +39,7 @@ export async function ingestMarked(
   };
   try {
     return await ingestMarkedTables(env, files, { newPath, move, signal }, async (paths) => {
-      await marks.before(env.fs, paths);
+      await marks.before(env, paths, signal);
       return marks.after(ingest(paths));
     });
   } finally {

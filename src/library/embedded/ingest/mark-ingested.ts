@@ -1,13 +1,28 @@
-/** Marks the indexes that an ingest of tables bypasses. */
+/** Checks the tables of an ingest against the defined collections, and marks the indexes that the ingest bypasses. */
 
-import type { Fs } from '../../../base/env.js';
-import { NokvError } from '../../../base/errors.js';
+import type { Env, Fs } from '../../../base/env.js';
+import { hasCode, NokvError } from '../../../base/errors.js';
 import { successorOf, type UserRange } from '../../../base/key-range.js';
 import { TableReader } from '../../../engine/sst/table-reader.js';
-import { classifyKey, markAfterChanges, type MarkedIndexes, markForRebuild } from '../../indexes/tools/tools.js';
+import {
+  classifyKey,
+  hostOf,
+  markAfterChanges,
+  type MarkedIndexes,
+  markForRebuild,
+  prefixOf,
+} from '../../indexes/tools/tools.js';
+import { IngestLease } from '../../indexes/upgrade/ingest-lease.js';
 import { userRangeOf } from './encoded-range.js';
 import { collectionStartsIn, keyOfRow } from './table-collections.js';
-import { dropCopiedVersions, mustKeepVersions } from './table-versions.js';
+import { mustMatchKeys } from './table-keys.js';
+import {
+  type CheckedCollection,
+  collectionsIn,
+  dropCopiedVersions,
+  mustHaveKeptVersions,
+  mustKeepVersions,
+} from './table-versions.js';
 
 /**
  * Marks the indexes around an ingest. The first mark and marked-tables.ts cover a crash during the ingest. The second
@@ -18,24 +33,56 @@ export class IngestMarks {
   readonly #openPlace: () => Promise<object>;
   readonly #onMarked: (marked: MarkedIndexes) => void;
   #ranges: readonly UserRange[] = [];
-  /** The collections that have a record of their version, in the target or in the tables. */
-  #recorded: readonly (readonly string[])[] = [];
+  #collections: readonly CheckedCollection[] = [];
+  #lease: IngestLease | undefined;
 
   constructor(openPlace: () => Promise<object>, onMarked: (marked: MarkedIndexes) => void) {
     this.#openPlace = openPlace;
     this.#onMarked = onMarked;
   }
 
-  /** Call it before the first row is written. @throws (rejects) as `mustKeepVersions` */
-  async before(fs: Fs, paths: readonly string[]): Promise<void> {
-    this.#ranges = paths.flatMap((path) => definedRangesIn(fs, path));
-    if (this.#ranges.length > 0) this.#recorded = await mustKeepVersions(await this.#openPlace(), fs, paths);
-    await this.#mark(markForRebuild);
+  /**
+   * Call it before the first row is written. If it resolves, the collections have a lease until `after` ends.
+   * @throws (rejects) as `mustKeepVersions` and `mustMatchKeys`
+   */
+  async before(
+    env: Pick<Env, 'fs' | 'clock'>,
+    paths: readonly string[],
+    signal: AbortSignal | undefined,
+  ): Promise<void> {
+    const ranges = paths.flatMap((path) => definedRangesIn(env.fs, path));
+    if (ranges.length === 0) return;
+    const place = await this.#openPlace();
+    const host = hostOf(place);
+    const ingested = collectionsIn(env.fs, paths);
+    const prefixes = ingested.map(({ path }) => prefixOf(host.prefix, path));
+    this.#lease = new IngestLease(host, prefixes);
+    try {
+      await this.#lease.acquire();
+      this.#collections = await mustKeepVersions(place, ingested);
+      for (const collection of this.#collections) await mustMatchKeys(place, env, collection, signal);
+      // On a cluster, `after` also sees a refusal, which must mark nothing.
+      this.#ranges = ranges;
+      await this.#mark(markForRebuild);
+    } catch (error) {
+      await this.#lease.release();
+      throw error;
+    }
   }
 
   /** Awaits the ingest, and marks again, also after a failure, which may have written some of the rows. */
   async after<T>(ingest: Promise<T>): Promise<T> {
+    try {
+      return await this.#finish(ingest);
+    } finally {
+      await this.#lease?.release();
+    }
+  }
+
+  async #finish<T>(ingest: Promise<T>): Promise<T> {
     const result = await ingest.catch(async (error: unknown) => {
+      // A write that has timed out may still be applied.
+      if (hasCode(error, 'NOKV_TIMEOUT')) this.#lease?.abandon();
       await this.#mark(markForRebuild).catch(() => undefined);
       throw error;
     });
@@ -49,7 +96,11 @@ export class IngestMarks {
         },
       );
     });
-    if (this.#recorded.length > 0) await dropCopiedVersions(await this.#openPlace(), this.#recorded);
+    if (this.#collections.length === 0) return result;
+    const place = await this.#openPlace();
+    await mustHaveKeptVersions(place, this.#collections);
+    const recorded = this.#collections.filter(({ isRecorded }) => isRecorded).map(({ path }) => path);
+    await dropCopiedVersions(place, recorded);
     return result;
   }
 

@@ -27,28 +27,41 @@ type Path = readonly string[];
 
 interface Ingested {
   readonly path: Path;
+  /** The tables that have rows of the collection. */
+  readonly files: string[];
   readonly definitions: Definition[];
   /** The recorded version of rows that have no definition. */
   copied?: RowsVersion | undefined;
 }
 
+export interface CheckedCollection extends Pick<Ingested, 'path' | 'files'> {
+  /** The definition that the collection will have after the ingest, if either side has one. */
+  readonly definition: Definition | undefined;
+  /** The version that its rows will have. */
+  readonly version: number;
+  /** True if the target has no definition. */
+  readonly isNew: boolean;
+  /** True if either side has a record of the version. */
+  readonly isRecorded: boolean;
+}
+
 /**
- * `place` is the target of the ingest. Returns the paths of the collections that have a record of their version on
- * either side.
+ * `place` is the target of the ingest.
  * @throws (rejects) NokvError NOKV_INVALID if it defines a collection of the tables with another version or key
  */
-export async function mustKeepVersions(place: object, fs: Fs, files: readonly string[]): Promise<Path[]> {
-  const recorded: Path[] = [];
-  const ingested = collectionsIn(fs, files);
+export async function mustKeepVersions(place: object, ingested: readonly Ingested[]): Promise<CheckedCollection[]> {
+  const checked: CheckedCollection[] = [];
   const stored = await storedDefinitions(
     place,
     ingested.map(({ path }) => path),
   );
-  for (const [i, { path, definitions, copied }] of ingested.entries()) {
+  for (const [i, { path, files, definitions, copied }] of ingested.entries()) {
     const collection = path.join(' > ');
     const target = definitionIfReadable(stored[i], collection);
     const waiting = target === undefined ? await copiedVersionAt(place, path) : undefined;
-    if ((waiting ?? copied) !== undefined) recorded.push(path);
+    const definition = definitions.at(-1) ?? target;
+    const [version, isRecorded] = [versionOf(definition ?? copied ?? {}), (waiting ?? copied) !== undefined];
+    checked.push({ path, files, definition, version, isNew: target === undefined, isRecorded });
     const versions = definitions.length > 0 ? definitions : [copied ?? {}];
     if (waiting !== undefined) mustFitWaitingRows(collection, waiting, versions);
     if (target === undefined) continue;
@@ -74,7 +87,34 @@ export async function mustKeepVersions(place: object, fs: Fs, files: readonly st
       hint: 'Bring both sides to one version, and ingest tables that include the definition. To replace the collection, drop it first',
     });
   }
-  return recorded;
+  return checked;
+}
+
+/**
+ * Call it after the ingest. It finds the changes that the lease does not prevent: a new definition, and an upgrade
+ * after the lease has expired. It cannot find a change that a definition in the tables has overwritten.
+ * @throws (rejects) NokvError NOKV_UNHEALTHY if a collection has got another version or key since its check
+ */
+export async function mustHaveKeptVersions(place: object, checked: readonly CheckedCollection[]): Promise<void> {
+  const stored = await storedDefinitions(
+    place,
+    checked.map(({ path }) => path),
+  );
+  for (const [i, { path, definition, version }] of checked.entries()) {
+    const collection = path.join(' > ');
+    const now = definitionIfReadable(stored[i], collection);
+    if (now === undefined || (versionOf(now) === version && isSameKey(now.key, definition?.key))) continue;
+    const isOtherKey = versionOf(now) === version;
+    const change = isOtherKey ? 'another key' : `version ${versionOf(now)}`;
+    const problem = `another program has given the collection "${collection}" ${change} meanwhile`;
+    const risk = isOtherKey ? 'contradict that key' : `still have version ${version}`;
+    throw new NokvError('NOKV_UNHEALTHY', `The tables are ingested, but ${problem}, so their rows may ${risk}`, {
+      details: { collection, version: versionOf(now) },
+      hint: isOtherKey
+        ? 'Run "nokv index rebuild" and "nokv index check" for the collection, and delete the misplaced rows'
+        : 'Stop the programs that use the collection. Restore a backup, or ingest the same rows in the new version',
+    });
+  }
 }
 
 /** Deletes the records of versions that a definition has replaced. Call it after the ingest. */
@@ -112,7 +152,8 @@ function mustFitWaitingRows(collection: string, waiting: RowsVersion, ingested: 
 const stateOf = (definition: RowsVersion): string =>
   `${definition.upgrading === undefined ? 'has' : 'is being upgraded to'} version ${versionOf(definition)}`;
 
-function collectionsIn(fs: Fs, files: readonly string[]): Ingested[] {
+/** Returns the defined collections that have rows, a definition or a record of their version in the tables. */
+export function collectionsIn(fs: Fs, files: readonly string[]): Ingested[] {
   const found = new Map<string, Ingested>();
   for (const file of files) {
     const reader = TableReader.openAlone(fs, file);
@@ -123,7 +164,8 @@ function collectionsIn(fs: Fs, files: readonly string[]): Ingested[] {
         const { kind, path } = part;
         const isRecord = isCopiedVersion(part);
         if (kind !== 'row' && kind !== 'definition' && !isRecord) continue;
-        const ingested = found.getOrInsert(JSON.stringify(path), { path, definitions: [] });
+        const ingested = found.getOrInsert(JSON.stringify(path), { path, files: [], definitions: [] });
+        if (kind === 'row') ingested.files.push(file);
         if (kind === 'row' || row.kind !== KIND_PUT) continue;
         const value = row.valueBytes.subarray(row.valueStart, row.valueStart + row.valueLength);
         if (isRecord) ingested.copied = decodeCopiedVersion(value);

@@ -72,7 +72,7 @@ export async function* stepsOf(
   }
 }
 
-/** `at` may select a past state. */
+/** `at` may select a past state or a column family. */
 export function hasRows(reads: ByteReads, prefix: Uint8Array, at?: object): Awaitable<boolean> {
   const scan = reads.scan({ prefix, limit: 1, keysOnly: true, ...at });
   let first: Awaitable<ByteRow | undefined>;

@@ -3,7 +3,8 @@
  *
  * 1. A trial runs the functions on every row without writing (trial.ts).
  * 2. One transaction stores the new version with the property `upgrading`, and drops all indexes. Every read and write
- *    checks the definition, so from then on no handle can use the collection.
+ *    checks the definition, so from then on no handle can use the collection. An ingest checks it only
+ *    once, so this transaction fails while one runs (ingest-lease.ts).
  * 3. Each step rewrites the next rows, and stores its position in the definition in the same transaction. Each row
  *    therefore changes exactly once, even if programs die or run the steps side by side.
  * 4. The last step removes `upgrading`.
@@ -31,6 +32,7 @@ import type { ByteReads, ByteTransaction, IndexHost } from '../host.js';
 import { readStep, STEP_BYTES, STEP_ROWS, type StepRow } from '../maintenance/steps.js';
 import type { AnyDefineOptions } from '../types.js';
 import { fixedExpiry } from '../write/writes.js';
+import { mustHaveNoIngest } from './ingest-lease.js';
 import { firstPosition, keyAtPosition, lowestVersionOf, positionOf, rowVersionsOf } from './position.js';
 import { RowUpgrader } from './row-upgrader.js';
 import { isStillTried, Trial } from './trial.js';
@@ -49,8 +51,8 @@ export interface VersionRequest {
 /**
  * Returns the definition once all rows have the version of the request. `mustAllow` refuses a new version while release
  * 0.10.0 may take part.
- * @throws (rejects) NokvError NOKV_INVALID for a missing function or a refused row; NOKV_FORMAT if another program has
- * stored a higher version; NOKV_READ_ONLY, NOKV_DENIED
+ * @throws (rejects) NokvError NOKV_INVALID for a missing function, a refused row or a running ingest; NOKV_FORMAT if
+ * another program has stored a higher version; NOKV_READ_ONLY, NOKV_DENIED
  */
 export async function upgrade(
   host: IndexHost,
@@ -114,6 +116,7 @@ async function begin(
   return keys.transaction(async (transaction) => {
     const now = await readDefinition(keys, transaction);
     if (!isStillTried(now, old) || now.isAdopting) return now;
+    await mustHaveNoIngest(keys, transaction);
     const garbage = [...now.garbage, ...now.indexes.flatMap(idsOf)];
     const next = { ...now, ...form, indexes: [], garbage, upgrading: firstPosition(now) };
     transaction.put(keys.definitionKey, encodeDefinition(next));
