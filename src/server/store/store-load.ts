@@ -16,10 +16,15 @@ export function loadReaderOf(
   times: RequestTimes,
 ): () => StoreLoad {
   const startMs = clock.monotonicMs();
-  return () => ({
-    uptimeMs: Math.floor(clock.monotonicMs() - startMs),
-    diskBytes: db.storedBytes + log.bytes,
-    reads: times.countsOf(READ_CALLS),
-    writes: times.countsOf(WRITE_CALLS),
-  });
+  let diskBytes = 0;
+  return () => {
+    // A stopping store closes its database before its link to PD, which may still send a pending report.
+    if (!db.db.isClosed) diskBytes = db.storedBytes + log.bytes;
+    return {
+      uptimeMs: Math.floor(clock.monotonicMs() - startMs),
+      diskBytes,
+      reads: times.countsOf(READ_CALLS),
+      writes: times.countsOf(WRITE_CALLS),
+    };
+  };
 }

@@ -24,6 +24,7 @@ import { ClusterAdmin } from '../../library/client/admin/cluster-admin.js';
 import type { CopyProgress } from '../../library/client/admin/copy-wait.js';
 import { type ClusterFlags, clusterOf, credentialsOf, seedAddressesOf } from '../../library/client/connect-to.js';
 import { type ServedNode, serve } from '../../server/store/serve.js';
+import { inspectInThread } from '../diagnose/inspect/inspection-thread.js';
 import { Playground } from '../local-cluster/playground.js';
 import { beginMigration, joinCluster, mustBeEligible, readClusterRecord } from './begin.js';
 import { checkClaim, claimPd, pdIsTaken } from './claim-pd.js';
@@ -273,6 +274,7 @@ export async function runOnto(
       keyFile: options['tls-key'],
       caFile: options['tls-ca'],
       allowEverybody,
+      inspector: inspectInThread,
     }),
   );
   // Clients may be connected by now, so the node keeps running even if a store does not receive its replica.

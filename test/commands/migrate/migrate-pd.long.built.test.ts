@@ -53,11 +53,12 @@ it('a migration onto running nodes adds PD', async () => {
   const running = await new NokvProcess(migrate(workdir, pd)).printed('Ctrl-C');
   expect(running.stdout).toContain(`--addr ${first} --pd ${pd}`);
   expect(nokv(['regions', 'split', 'm', '--cluster', second])).toMatchObject({ status: 0 });
+  expect(nokv(['space', '--cluster', second])).toMatchObject({ status: 0 });
   expect(nokv(['migrate', 'init', '-w', other]).status).toBe(0);
   expect(nokv(migrate(other, pd)).stderr).toContain('already serves a cluster with data');
   expect(nokv(['get', 'z', '-w', other]).stdout).toBe('old');
 
-  expect(await running.end('SIGINT')).toBe(0);
+  expect(await running.end('SIGINT'), running.stderr).toBe(0);
   await new NokvProcess(['serve', '--config', config, '--store=1']).printed('serves at');
   expect(nokv(['get', 'z', '--cluster', second]).stdout).toBe('old');
 });
