@@ -29,6 +29,8 @@ const FAMILIES = [0, locksOf(FAMILY_DEFAULT), FAMILY_DEFAULT - 1, FAMILY_SYSTEM 
 const KEYS = [Buffer.of(), Buffer.of(255), Buffer.alloc(KEY_BYTES_MAX), Buffer.alloc(KEY_BYTES_MAX + 1)];
 /** Strings that the wire encodes as a number. */
 const ENUMS = new Set(['kind', 'type', 'step', 'role', 'isolation', 'format', 'update', 'subject']);
+/** The codec refuses a cluster record or the size of an inspection if it is out of range, and closes the connection. */
+const LIMITED_BY_CODEC = /^\.call\.(merge\.|question\.(count|versionsMax|families)\b)/;
 
 function extremesOf(value: unknown, name: string): readonly unknown[] {
   if (typeof value === 'number') return name === 'family' ? FAMILIES : NUMBERS;
@@ -159,8 +161,7 @@ async function sendVariants(
       const sample = world.requestOf(kind, index);
       const request = apply(isForPd ? { ...sample, regionId: 0 } : sample);
       const sending = isForPd ? world.send(PD_ADDRESS, request) : world.sendInPlace(request, sample);
-      // The codec refuses a cluster record that is out of range, which closes the connection.
-      const answer = await (name.startsWith('.call.merge.') ? sending.catch(() => undefined) : sending);
+      const answer = await (LIMITED_BY_CODEC.test(name) ? sending.catch(() => undefined) : sending);
       const where = `${kind}[${index}]${name}`;
       // A handler that throws is answered with NOKV_IO.
       expect(answer?.failure?.code, where).not.toBe('NOKV_IO');
