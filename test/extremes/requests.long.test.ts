@@ -8,6 +8,7 @@ import { KEY_BYTES_MAX } from '../../src/base/limits.js';
 import { timestampOf } from '../../src/base/time/timestamp.js';
 import { addressOf } from '../../src/cluster/rpc/address.js';
 import type { Call, Request, RpcResponse } from '../../src/cluster/rpc/messages/calls.js';
+import { INSPECTED_ITEMS_MAX } from '../../src/cluster/rpc/messages/inspect.js';
 import type { PrewriteCall, ResolveCall } from '../../src/cluster/rpc/messages/txn.js';
 import { ClientConnection } from '../../src/cluster/rpc/net/client-connection.js';
 import { TurnOutbox } from '../../src/cluster/rpc/net/turn-outbox.js';
@@ -29,8 +30,14 @@ const FAMILIES = [0, locksOf(FAMILY_DEFAULT), FAMILY_DEFAULT - 1, FAMILY_SYSTEM 
 const KEYS = [Buffer.of(), Buffer.of(255), Buffer.alloc(KEY_BYTES_MAX), Buffer.alloc(KEY_BYTES_MAX + 1)];
 /** Strings that the wire encodes as a number. */
 const ENUMS = new Set(['kind', 'type', 'step', 'role', 'isolation', 'format', 'update', 'subject']);
-/** The codec refuses a cluster record or the size of an inspection if it is out of range, and closes the connection. */
-const LIMITED_BY_CODEC = /^\.call\.(merge\.|question\.(count|versionsMax|families)\b)/;
+
+/** True if the codec must refuse an inspection for its size, which closes the connection. */
+function isOversized({ call }: Request): boolean {
+  if (call.kind !== 'inspect' || call.question.subject === 'space') return false;
+  const { question } = call;
+  const items = question.subject === 'find' ? question.versionsMax : question.count;
+  return items < 1 || items > INSPECTED_ITEMS_MAX || (question.subject === 'find' && question.families.length > 3);
+}
 
 function extremesOf(value: unknown, name: string): readonly unknown[] {
   if (typeof value === 'number') return name === 'family' ? FAMILIES : NUMBERS;
@@ -161,8 +168,14 @@ async function sendVariants(
       const sample = world.requestOf(kind, index);
       const request = apply(isForPd ? { ...sample, regionId: 0 } : sample);
       const sending = isForPd ? world.send(PD_ADDRESS, request) : world.sendInPlace(request, sample);
-      const answer = await (LIMITED_BY_CODEC.test(name) ? sending.catch(() => undefined) : sending);
       const where = `${kind}[${index}]${name}`;
+      if (isOversized(request)) {
+        await expect(sending, where).rejects.toMatchObject({ errno: 'ECONNRESET' });
+        world.expectRunning(where);
+        continue;
+      }
+      // The codec refuses a cluster record that is out of range, which closes the connection.
+      const answer = await (name.startsWith('.call.merge.') ? sending.catch(() => undefined) : sending);
       // A handler that throws is answered with NOKV_IO.
       expect(answer?.failure?.code, where).not.toBe('NOKV_IO');
       world.expectRunning(where);

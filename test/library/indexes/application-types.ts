@@ -244,7 +244,7 @@ export async function declared(db: Db, client: ClusterClient, either: Database) 
   await db.define('a', { schema: Booking, indexes: { byCode: { fields: ['code'], uniqe: true } } });
   // @ts-expect-error ArrayFieldNamedInOptionEach
   await db.define('a', { schema: Booking, indexes: { byGuest: { fields: ['guests'] } } });
-  // @ts-expect-error Type '[string]' is not assignable to type
+  // @ts-expect-error Type '[string]' is not assignable to type 'readonly [string, number]'
   bookings.page({ lte: ['t'] });
   // @ts-expect-error Property 'byRom' does not exist
   typeOf(bookings.byRom);

@@ -3,8 +3,8 @@
  *
  * 1. A trial runs the functions on every row without writing (trial.ts).
  * 2. One transaction stores the new version with the property `upgrading`, and drops all indexes. Every read and write
- *    checks the definition, so from then on no handle can use the collection. An ingest checks it only
- *    once, so this transaction fails while one runs (ingest-lease.ts).
+ *    checks the definition, so from then on no handle can use the collection. An ingest checks the definition only
+ *    once, so this transaction fails while an ingest runs (ingest-lease.ts).
  * 3. Each step rewrites the next rows, and stores its position in the definition in the same transaction. Each row
  *    therefore changes exactly once, even if programs die or run the steps side by side.
  * 4. The last step removes `upgrading`.
