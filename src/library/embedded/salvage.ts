@@ -107,6 +107,16 @@ function systemRow(salvage: Salvage, key: Uint8Array): SalvagedRow[] {
 }
 
 /**
+ * The database that a repair fills. Its `close` starts no flush: a successful repair has already flushed, and a failed
+ * one deletes the rows.
+ */
+class OutputDb extends Db {
+  protected override flushAtCloseBytes(): number {
+    return Infinity;
+  }
+}
+
+/**
  * Writes the readable rows into a new database at `out`.
  *
  * The directory is filled as in a restore. It stays locked until a failure has been cleaned up, and becomes a database
@@ -123,7 +133,7 @@ export async function repairWorkdir(workdir: string, out: string, options: Repai
     mustBeEmpty(env, out);
     await restoreIntoDirectory(env, out, limitOfWorkdir(env.fs, workdir), async (directory) => {
       const build = env.fs.join(directory, BUILD_DIRECTORY);
-      const make = (core: Core): Db => new Db(env, core.workdir, core.options, core);
+      const make = (core: Core): Db => new OutputDb(env, core.workdir, core.options, core);
       const db = await openFor(env, build, { errorIfExists: true, durability: 'os' }, make);
       try {
         await writeRows(salvage, db, options);
@@ -154,6 +164,8 @@ async function writeRows(salvage: Salvage, db: Db, { signal, onProgress }: Repai
       signal.throwIfAborted();
       await write(page, nameOfFamily(family));
       onProgress(salvage.rows);
+      // The reads are synchronous, and most writes complete without a turn of the event loop, which a signal needs.
+      await db.parts.env.clock.nextTurn();
     }
   }
   for (const row of systemRow(salvage, REDIS_EMPTY_KEY)) await write([row], SYSTEM_FAMILY);
