@@ -75,6 +75,29 @@ it('accepts the rows from before a key that an export of all versions has', asyn
   expect(await (await defineUsers(target, keyed)).check()).toMatchObject({ rows: 1, misplacedRows: 0 });
 });
 
+it('accepts an expired row from before a key', async () => {
+  const { env, source, target, tablesOf } = await stage();
+  await (await defineUsers(source)).put('old', userAt(0), { ttlMs: 1000 });
+  env.clock.advance(1000);
+  await (await defineUsers(source, KEYED)).put('1@x', userAt(1));
+  await target.ingest([...(await tablesOf(ROWS, { allVersions: true })), ...(await tablesOf(DEFINITION))]);
+  expect(await (await defineUsers(target, KEYED)).check()).toMatchObject({ rows: 1, misplacedRows: 0 });
+});
+
+it.each([{ valueEncoding: 'msgpack' }, { keyEncoding: 'ordered' }] as const)(
+  'refuses a definition with other encodings than %o, and changes nothing',
+  async (other) => {
+    const { source, target, tablesOf } = await stage();
+    const plain = { keyEncoding: 'utf8', valueEncoding: 'json' } as const;
+    await (await source.define('users', plain)).put('a', { n: 1 });
+    await (await target.define('users', { ...plain, ...other })).put('z', { n: 2 });
+    const message = expect.stringContaining('with other encodings') as string;
+    await expect(target.ingest(await tablesOf({}))).rejects.toMatchObject({ code: 'NOKV_INVALID', message });
+    const users = await target.define('users', { ...plain, ...other });
+    expect([await users.count(), await users.get('z')]).toEqual([1, { n: 2 }]);
+  },
+);
+
 it('checks only the upgraded rows of an unfinished upgrade that adds the key', async () => {
   const { source, target, tablesOf } = await stage();
   await putUsers(await defineUsers(source), 201);

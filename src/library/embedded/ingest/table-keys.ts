@@ -8,7 +8,7 @@ import type { Env, Fs } from '../../../base/env.js';
 import { NokvError } from '../../../base/errors.js';
 import { prefixEnd, successorOf } from '../../../base/key-range.js';
 import { runSliced, SLICE_BYTES, type SlicedWork } from '../../../base/time/sliced-work.js';
-import { KIND_PUT } from '../../../engine/entry.js';
+import { KIND_PUT, NO_EXPIRY } from '../../../engine/entry.js';
 import type { EntryCursor } from '../../../engine/iterators/entry-cursor.js';
 import { encodeKey, FAMILY_DEFAULT } from '../../../engine/key.js';
 import { TableReader } from '../../../engine/sst/table-reader.js';
@@ -48,7 +48,7 @@ export async function mustMatchKeys(
   const { prefix } = keys.format;
   const end = upgrading?.after === undefined ? prefixEnd(prefix) : successorOf(keyAtPosition(keys, upgrading.after));
   const bounds = { gte: prefix, lt: end as Uint8Array };
-  for (const file of files) await runSliced(checkTable(fs, file, keys, bounds), clock, { signal });
+  for (const file of files) await runSliced(checkTable(fs, file, keys, bounds, clock.nowMs()), clock, { signal });
   if (!isNew) return;
   // An earlier ingest or import may have left rows without a definition, which this one would make readable.
   for await (const step of stepsOf(keys.host, bounds, { signal })) {
@@ -62,8 +62,8 @@ export async function mustMatchKeys(
   }
 }
 
-/** Checks the newest entry of each key. Older ones may date from before the collection had its key. */
-function* checkTable(fs: Fs, file: string, keys: CollectionKeys, { gte, lt }: RowBounds): SlicedWork {
+/** Checks the newest entry of each key. Older and expired entries may date from before the collection had its key. */
+function* checkTable(fs: Fs, file: string, keys: CollectionKeys, { gte, lt }: RowBounds, nowMs: number): SlicedWork {
   const [lower, upper] = [encodeKey(FAMILY_DEFAULT, gte), encodeKey(FAMILY_DEFAULT, lt)];
   const reader = TableReader.openAlone(fs, file);
   const row = reader.newCursor();
@@ -72,7 +72,7 @@ function* checkTable(fs: Fs, file: string, keys: CollectionKeys, { gte, lt }: Ro
     for (row.seek(lower, 0, lower.length); row.valid; row.nextKey()) {
       const { keyBytes, keyStart, keyLength, valueBytes, valueStart, valueLength } = row;
       if (compareBytes(keyBytes, keyStart, keyLength, upper, 0, upper.length) >= 0) break;
-      if (row.kind === KIND_PUT) {
+      if (row.kind === KIND_PUT && (row.expiresAt === NO_EXPIRY || row.expiresAt > nowMs)) {
         const value = indexedValue(keys, valueBytes.subarray(valueStart, valueStart + valueLength));
         const refusal = keys.ownKey?.refusalOf(keyOfRow(row), value);
         if (refusal !== undefined && !isDeleted(reader, row)) {

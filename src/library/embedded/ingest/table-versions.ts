@@ -8,7 +8,7 @@ import type { Fs } from '../../../base/env.js';
 import { hasCode, NokvError } from '../../../base/errors.js';
 import { KIND_PUT } from '../../../engine/entry.js';
 import { TableReader } from '../../../engine/sst/table-reader.js';
-import { type Definition, definitionIfReadable } from '../../indexes/format/definition.js';
+import { type Definition, definitionIfReadable, isSameEncodings } from '../../indexes/format/definition.js';
 import { isSameKey } from '../../indexes/format/row-key.js';
 import { isSameVersion, versionOf } from '../../indexes/format/row-version.js';
 import {
@@ -47,7 +47,8 @@ export interface CheckedCollection extends Pick<Ingested, 'path' | 'files'> {
 
 /**
  * `place` is the target of the ingest.
- * @throws (rejects) NokvError NOKV_INVALID if it defines a collection of the tables with another version or key
+ * @throws (rejects) NokvError NOKV_INVALID if it defines a collection of the tables with another version, key or
+ * encoding
  */
 export async function mustKeepVersions(place: object, ingested: readonly Ingested[]): Promise<CheckedCollection[]> {
   const checked: CheckedCollection[] = [];
@@ -65,17 +66,13 @@ export async function mustKeepVersions(place: object, ingested: readonly Ingeste
     const versions = definitions.length > 0 ? definitions : [copied ?? {}];
     if (waiting !== undefined) mustFitWaitingRows(collection, waiting, versions);
     if (target === undefined) continue;
+    // The definition of the tables replaces that of the target, and the target's rows are not checked against it.
+    if (definitions.some((one) => !isSameEncodings(one, target))) {
+      throw definedOtherwise(collection, 'other encodings', 'Copy the rows with a program, which encodes them again');
+    }
     const other = definitions.find((one) => !isSameVersion(one, target));
-    // The definition of the tables replaces that of the target, and the rows of neither side are checked against it.
     if (other === undefined && definitions.some(({ key }) => !isSameKey(key, target.key))) {
-      throw new NokvError(
-        'NOKV_INVALID',
-        `Cannot ingest: the tables define the collection "${collection}" with another key`,
-        {
-          details: { collection },
-          hint: 'Use "nokv import", which checks each row against the key. To replace the collection, drop it first',
-        },
-      );
+      throw definedOtherwise(collection, 'another key', 'Use "nokv import", which checks each row against the key');
     }
     const fitsRows = target.upgrading === undefined && isSameState(copied ?? {}, target);
     if (other === undefined && (definitions.length > 0 || fitsRows)) continue;
@@ -88,6 +85,14 @@ export async function mustKeepVersions(place: object, ingested: readonly Ingeste
     });
   }
   return checked;
+}
+
+function definedOtherwise(collection: string, difference: string, fix: string): NokvError {
+  const message = `Cannot ingest: the tables define the collection "${collection}" with ${difference}`;
+  return new NokvError('NOKV_INVALID', message, {
+    details: { collection },
+    hint: `${fix}. To replace the collection, drop it first`,
+  });
 }
 
 /**
