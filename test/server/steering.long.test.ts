@@ -146,19 +146,27 @@ it('lets a change win over an earlier one that has reached only a minority', asy
     { kind: 'pause', durationMs },
     { kind: 'snapshot-rate', value: rate },
   ];
+  const settings = (isFirst: boolean): (() => Promise<unknown>)[] => [
+    () => world.settled(world.admin().setIsolation(isFirst ? 'serializable' : 'snapshot')),
+    () => world.settled(world.admin().setHistory(isFirst ? 9 * HOUR_MS : HOUR_MS)),
+    () => world.settled(world.admin().setEncryptionRule(isFirst ? 'lifted' : 'unset')),
+  ];
   for (const change of changes(HOUR_MS, 9 * MIB)) await expect(steer(change)).rejects.toThrow('on most stores');
+  for (const change of settings(true)) await expect(change()).rejects.toThrow('on most stores');
   expect(cluster.record.steering?.evictions).toHaveLength(1);
   world.kill(3);
   stop();
   await world.pass(1_000);
   for (const change of changes(0, MIB)) await steer(change);
+  for (const change of settings(false)) await change();
 
   for (const link of links) link.heal();
   await world.restart(3);
   await world.pass(3_000);
   for (const node of world.nodes.values()) {
     const ended = { pause: { value: 0 }, snapshotRate: { value: MIB }, evictions: [{ storeId: 1, value: 0 }] };
-    expect(node.cluster.record.steering).toMatchObject(ended);
+    const latest = { isolation: 'snapshot', history: { value: HOUR_MS }, encryption: { value: 0 }, steering: ended };
+    expect(node.cluster.record).toMatchObject(latest);
   }
 });
 

@@ -163,7 +163,7 @@ describe('a plain store without a replica', () => {
   it('goes on if it was admitted just before the rule began', async () => {
     const cluster = await withSpare(true);
     const state = cluster.nodes.get(1)!.cluster;
-    await cluster.settled(state.merge(withEncryptionRule(state.record, 'all', 9)));
+    await cluster.settled(state.merge(withEncryptionRule(state.record, 'all', state.record.encryption!.revision + 1)));
     await cluster.pass(30_000);
     expect(stateOf(cluster)).toEqual({ rule: 'all', failure: '', replicas: 0 });
   });

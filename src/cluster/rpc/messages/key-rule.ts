@@ -25,7 +25,7 @@ export function encryptionRuleOf({ encryption }: Ruled): EncryptionRule {
 }
 
 /**
- * Returns a copy of the record with the rule. A store passes the present revision, and an administrator the next one.
+ * Returns a copy of the record with the rule. A store passes the present revision, and an administrator a higher one.
  */
 export function withEncryptionRule<R extends Ruled>(
   record: R,

@@ -17,7 +17,7 @@ export function laterSetting<T extends Setting>(own: T, other: T): T {
   return (other.revision - own.revision || other.value - own.value) > 0 ? other : own;
 }
 
-/** Each setting can be changed this many times. */
+/** The highest revision of a setting. */
 export const REVISION_MAX = 2 ** 32;
 
 export const REVISION = checked(int, (revision) => revision <= REVISION_MAX);

@@ -17,6 +17,7 @@ import {
 import { HISTORY_MS_MAX, HISTORY_MS_MIN } from '../../../cluster/rpc/messages/history-window.js';
 import { encryptionRuleOf, withEncryptionRule } from '../../../cluster/rpc/messages/key-rule.js';
 import type { RestoreState } from '../../../cluster/rpc/messages/restore-state.js';
+import { REVISION_MAX } from '../../../cluster/rpc/messages/setting.js';
 import type { NodeStatus, StoreAddress } from '../../../cluster/rpc/messages/status.js';
 import { isPdStore, pdMemberOf, pdStoreId } from '../../../cluster/rpc/pd-region.js';
 import type { AdminSession } from './admin-session.js';
@@ -26,6 +27,8 @@ import { callPd, LIST_STORES, pdMembers, withoutRemovedStores } from './stores.j
 /** How long a change waits for the nodes of a cluster that was just upgraded to agree on its identity. */
 const IDENTITY_TIMEOUT_MS = 10_000;
 const POLL_MS = 200;
+/** Clocks that are far ahead must not use up the revisions. */
+const TIMED_REVISION_MAX = REVISION_MAX - 2 ** 24;
 
 /** The version and cluster record that one store or PD member reports. */
 export interface NodeVersion extends StoreAddress {
@@ -129,7 +132,7 @@ function targetVersionOf(record: ClusterRecord): number {
 export async function setIsolation(session: AdminSession, isolation: DefaultIsolation): Promise<ClusterSettings> {
   const what = 'change the default isolation';
   const before = await readForChange(what, session);
-  const record = { ...before.record, isolation, revision: before.record.revision + 1 };
+  const record = { ...before.record, isolation, revision: revisionAfter(before.record.revision, before.wallMs) };
   return writeRecord(what, before, record, session);
 }
 
@@ -145,7 +148,7 @@ export async function setHistory(session: AdminSession, historyMs: number): Prom
     });
   }
   const before = await readForChange(what, session);
-  const history = { value: historyMs, revision: before.record.history.revision + 1 };
+  const history = { value: historyMs, revision: revisionAfter(before.record.history.revision, before.wallMs) };
   return writeRecord(what, before, { ...before.record, history }, session);
 }
 
@@ -158,7 +161,7 @@ export async function setHistory(session: AdminSession, historyMs: number): Prom
 export async function setEncryptionRule(session: AdminSession, rule: 'lifted' | 'unset'): Promise<ClusterSettings> {
   const what = 'change the encryption rule';
   const before = await readForChange(what, session);
-  const revision = (before.record.encryption?.revision ?? 0) + 1;
+  const revision = revisionAfter(before.record.encryption?.revision ?? 0, before.wallMs);
   const present = encryptionRuleOf(before.record);
   const next = rule === 'unset' && present !== 'lifted' ? present : rule;
   return writeRecord(what, before, withEncryptionRule(before.record, next, revision), session);
@@ -174,6 +177,14 @@ export function setRestore(
   restore: RestoreState,
 ): Promise<ClusterSettings> {
   return writeRecord('record the state of the restore', before, { ...before.record, restore }, session);
+}
+
+/**
+ * A failed command may have left the next revision on a minority that this command cannot see. The wall time in seconds
+ * orders the two changes, so that the failed one does not win when that minority returns.
+ */
+export function revisionAfter(revision: number, wallMs: number): number {
+  return Math.max(revision + 1, Math.min(Math.floor(wallMs / 1000), TIMED_REVISION_MAX));
 }
 
 /** Reads the settings for a change. @throws NokvError NOKV_REFUSED unless a majority of the stores answers */

@@ -8,7 +8,7 @@ import { hasCode, NokvError } from '../../../base/errors.js';
 import { hasFeature } from '../../../base/features.js';
 import { SNAPSHOT_RATE_MIN } from '../../../base/limits.js';
 import { LOG_LEVELS } from '../../../base/text/log-line.js';
-import { REVISION_MAX, type Setting } from '../../../cluster/rpc/messages/setting.js';
+import type { Setting } from '../../../cluster/rpc/messages/setting.js';
 import {
   activeSteering,
   evictionLeftMs,
@@ -19,13 +19,11 @@ import {
 } from '../../../cluster/rpc/messages/steering.js';
 import { isPdStore } from '../../../cluster/rpc/pd-region.js';
 import type { AdminSession } from './admin-session.js';
-import { type ClusterSettings, readForChange, writeRecord } from './cluster-settings.js';
+import { type ClusterSettings, readForChange, revisionAfter, writeRecord } from './cluster-settings.js';
 import { pdMembers } from './stores.js';
 
 const DURATION_MS_MIN = 1_000;
 const DURATION_MS_MAX = 30 * 86_400_000;
-/** Clocks that are far ahead must not use up the revisions. */
-const TIMED_REVISION_MAX = REVISION_MAX - 2 ** 24;
 
 /** A duration of 0 ends an eviction or a pause. The value `default` makes each node follow its flag again. */
 export type SteeringChange =
@@ -90,14 +88,6 @@ async function mustHavePd(what: string, { nodes }: ClusterSettings, session: Adm
   const failure = await pdMembers(session, relay).catch((error: unknown) => error);
   if (!hasCode(failure, 'NOKV_INVALID')) return;
   throw new NokvError('NOKV_INVALID', `Cannot ${what}: the cluster has no PD, so nothing is balanced`);
-}
-
-/**
- * A failed command may have left the next revision on a minority that this command cannot see. The wall time in seconds
- * orders the two changes, so that the failed one does not win when that minority returns.
- */
-function revisionAfter(revision: number, wallMs: number): number {
-  return Math.max(revision + 1, Math.min(Math.floor(wallMs / 1000), TIMED_REVISION_MAX));
 }
 
 function changed(what: string, settings: ClusterSettings, change: SteeringChange): Steering {
