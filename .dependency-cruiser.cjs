@@ -106,6 +106,7 @@ const ENGINE_LAYERS = [
   'parts.ts',
   'watch', // watchers
   ...['stats.ts', 'atomic-writes.ts', 'rewrite-files.ts', 'read-only-side.ts', 'write-side.ts', 'db.ts'],
+  'scratch-db.ts', // a database that does not flush when it closes
   // What builds on the database
   'copy', // the files of backups
   'scrub', // verification of live files
@@ -119,8 +120,8 @@ const ENGINE_LAYERS = [
  * name, check whether the code that needs it belongs in the engine.
  */
 const ENGINE_EXPORTS = {
-  '.': `batch db encoded-ranges entry jobs key key-range options parts receipt-keys requests shown-key
-      stats unlock-workdir`,
+  '.': `batch db encoded-ranges entry jobs key key-range options parts receipt-keys requests scratch-db
+      shown-key stats unlock-workdir`,
   async: 'async-read disk-reads read-gate',
   changes: 'place',
   compaction: 'gc-picker merge-progress',
@@ -545,7 +546,7 @@ const engineRules = [
   ),
   rule(
     'parts-know-no-db',
-    'db.ts composes the parts of the engine. Only the database of a cluster store builds on it.',
+    'db.ts composes the parts of the engine. Among those parts, only the database of a cluster store builds on it.',
     { path: '^src/engine/[^/]+/', pathNot: '^src/engine/region/(cluster-db|db-with-system-rows)\\.ts$' },
     { path: '^src/engine/db\\.ts$' },
   ),

@@ -207,7 +207,7 @@ export default class Export extends BaseCommand<typeof Export> {
   /** The checks have their own salvage, so that corruption outside the exported range does not enter the report. */
   async #checkSalvage(range: FlagRange): Promise<object> {
     if (this.#view.isPlain) return {};
-    const salvaged = salvageRows(workdirOf(this.flags), range, true);
+    const salvaged = salvageRows(workdirOf(this.flags), range, { keepDoubtful: true, signal: this.signal });
     try {
       const omitted = await this.#checkOmissions(salvaged, range);
       // A collection whose rows are all corrupt is not unknown, and the export must report that loss.
@@ -231,10 +231,12 @@ export default class Export extends BaseCommand<typeof Export> {
 
   /** Reads the encodings of the collection from a salvage of its own, for the same reason. */
   async #salvagedFlags(): Promise<Export['flags']> {
-    const get = (key: Uint8Array, options?: object): Promise<StoredRow | undefined> => {
-      const salvaged = salvageRows(workdirOf(this.flags), { gte: key, lte: key, ...options }, true);
+    const get = async (key: Uint8Array, options?: object): Promise<StoredRow | undefined> => {
+      const range = { gte: key, lte: key, ...options };
+      const salvaged = salvageRows(workdirOf(this.flags), range, { keepDoubtful: true, signal: this.signal });
       try {
-        return Promise.resolve([...salvaged.pages][0]?.[0]);
+        for await (const [row] of salvaged.pages) return row;
+        return undefined;
       } finally {
         salvaged.close();
       }
@@ -255,7 +257,12 @@ export default class Export extends BaseCommand<typeof Export> {
     const codec = await openRowCodec(flags);
     const isKeeping = flags['keep-doubtful'];
     const damaged = new DamagedCollections();
-    const salvaged = salvageRows(workdirOf(flags), stored, isKeeping, damaged.onLoss);
+    const salvaged = salvageRows(
+      workdirOf(flags),
+      stored,
+      { keepDoubtful: isKeeping, signal: this.signal },
+      damaged.onLoss,
+    );
     try {
       const pages = codec.isPlain
         ? damaged.filter(this.#completed(salvaged.pages, salvaged), isKeeping)

@@ -12,6 +12,7 @@
 import { compareArrays, equalBytes } from '../../base/bytes/bytes.js';
 import { CorruptionError } from '../../base/errors.js';
 import { SEQ_MAX } from '../../base/limits.js';
+import { SLICE_BYTES } from '../../base/time/sliced-work.js';
 import { type Finding, reportedRangeOf } from '../corruption/findings.js';
 import { SoundCursor } from '../corruption/sound-cursor.js';
 import { type EntryRange, soundEntries } from '../corruption/sound-entries.js';
@@ -25,6 +26,12 @@ import type { TableReader } from '../sst/table-reader.js';
 import type { Inspection } from './open-inspection.js';
 import { isManifestCut, openSalvageSources, type SalvageSources } from './salvage-sources.js';
 import { memtableOf, tombstonesOfLog } from './wal-entries.js';
+
+/** Two encoded keys of one family. `upper` is exclusive. */
+interface EncodedRange {
+  readonly lower: Uint8Array;
+  readonly upper: Uint8Array;
+}
 
 /** A row, owned by the receiver. */
 export interface SalvagedRow {
@@ -64,7 +71,6 @@ export class Salvage {
   readonly #isKeepingDoubtful: boolean;
   readonly #nowMs: number;
   readonly #onLoss: LossListener | undefined;
-  #gaps: Gap[] = [];
   /** Gaps that no table cursor meets: whole tables, and those whose range deletes are lost. */
   #tableGaps: Gap[] = [];
   #tombstones = new RangeTombstones([]);
@@ -86,23 +92,38 @@ export class Salvage {
     return isManifestCut(this.#inspection) ? all.filter(({ kind }) => kind !== 'missing') : all;
   }
 
-  /** The rows between two encoded keys of one family, in order, each key once. */
-  *read(range: { readonly lower: Uint8Array; readonly upper: Uint8Array }): Generator<SalvagedRow> {
-    this.#gaps = [...this.#tableGaps];
-    const sound = this.#sources.tables.map((source) => this.#cursorOf(source, range));
+  /** Yields the rows of a range in order, each key once. */
+  *read(range: EncodedRange): Generator<SalvagedRow> {
+    for (const row of this.readInSlices(range)) if (row !== undefined) yield row;
+  }
+
+  /**
+   * Like `read`, but also yields undefined after each slice of entries. The caller can then give the event loop a turn,
+   * even if all entries of a long stretch are deleted, expired or doubtful.
+   */
+  *readInSlices(range: EncodedRange): Generator<SalvagedRow | undefined> {
+    // Each read has its own gaps, because a caller may read another range in the middle of this one.
+    const gaps = [...this.#tableGaps];
+    const sound = this.#sources.tables.map((source) => this.#cursorOf(source, range, gaps));
     const logs = this.#sources.wals.filter(({ entries }) => entries.length > 0);
     const memtables = logs.map((wal) => memtableOf(wal, this.#inspection).newCursor());
     const merge = new MergingCursor([...memtables, ...sound]);
     try {
       let last = new Uint8Array(0);
+      let sliceBytes = 0;
       for (merge.first(); merge.valid; merge.next()) {
+        if (sliceBytes >= SLICE_BYTES) {
+          sliceBytes = 0;
+          yield undefined;
+        }
         const { keyBytes, keyStart, keyLength } = merge;
+        sliceBytes += keyLength + merge.valueLength;
         // Older entries of the same key.
         if (last.length === keyLength && equalBytes(last, 0, keyBytes, keyStart, keyLength)) continue;
         last = keyBytes.slice(keyStart, keyStart + keyLength);
         if (compareArrays(last, range.lower) < 0) continue;
         if (compareArrays(last, range.upper) >= 0) return;
-        const row = this.#rowAt(merge, last, sound);
+        const row = this.#rowAt(merge, last, sound, gaps);
         if (row !== undefined) yield row;
       }
     } finally {
@@ -132,25 +153,25 @@ export class Salvage {
     this.#tombstones = new RangeTombstones(tombstones);
   }
 
-  #cursorOf(source: { table: TableReader; level: number }, range: EntryRange): SoundCursor {
+  #cursorOf(source: { table: TableReader; level: number }, range: EntryRange, gaps: Gap[]): SoundCursor {
     const { table, level } = source;
     const entries = soundEntries(table, range, this.#inspection.findings, (lower, upper) => {
       this.#onLoss?.(lower, upper);
-      const last = this.#gaps.at(-1);
+      const last = gaps.at(-1);
       // Corrupt blocks in a row are one gap.
       if (last?.table === table && compareArrays(lower, last.upper) <= 0) last.upper = upper;
-      else this.#gaps.push({ lower, upper, meta: table.meta, level, table });
+      else gaps.push({ lower, upper, meta: table.meta, level, table });
     });
     return new SoundCursor(entries, level);
   }
 
   /** The row that the newest entry of a key stands for; undefined when there is none. */
-  #rowAt(entry: EntryCursor, key: Uint8Array, sound: readonly SoundCursor[]): SalvagedRow | undefined {
+  #rowAt(entry: EntryCursor, key: Uint8Array, sound: readonly SoundCursor[], gaps: Gap[]): SalvagedRow | undefined {
     const { version, seq, expiresAt } = entry;
     if (entry.kind === KIND_DELETE) return undefined;
     if (expiresAt !== NO_EXPIRY && expiresAt <= this.#nowMs) return undefined;
     if (this.#tombstones.covers(key, 0, key.length, version, seq, SEQ_MAX, SEQ_MAX)) return undefined;
-    if (this.#gaps.length > 0 && this.#isInDoubt(entry, key, sound)) {
+    if (gaps.length > 0 && this.#isInDoubt(entry, key, sound, gaps)) {
       this.doubtfulRows++;
       if (!this.#isKeepingDoubtful) return undefined;
     }
@@ -161,18 +182,18 @@ export class Salvage {
     return { key: userKeyOf(key), value, expiresAt, version: managed };
   }
 
-  /** Returns true if a gap may have held a newer entry of the key. */
-  #isInDoubt(entry: EntryCursor, key: Uint8Array, sound: readonly SoundCursor[]): boolean {
-    this.#gaps = this.#gaps.filter(({ upper }) => compareArrays(key, upper) <= 0);
+  /** Returns true if a gap may have held a newer entry of the key. Removes the gaps that end before the key. */
+  #isInDoubt(entry: EntryCursor, key: Uint8Array, sound: readonly SoundCursor[], gaps: Gap[]): boolean {
+    let kept = 0;
+    for (const gap of gaps) if (compareArrays(key, gap.upper) <= 0) gaps[kept++] = gap;
+    gaps.length = kept;
     const at = sound.find(
       ({ valid, keyBytes, keyStart, seq }) =>
         valid && keyBytes === entry.keyBytes && keyStart === entry.keyStart && seq === entry.seq,
     );
     // A memtable is above all tables.
     const level = at?.level ?? -1;
-    return this.#gaps.some(
-      (gap) => compareArrays(gap.lower, key) <= 0 && mayBeNewer(gap, entry, level) && mayHold(gap, key),
-    );
+    return gaps.some((gap) => compareArrays(gap.lower, key) <= 0 && mayBeNewer(gap, entry, level) && mayHold(gap, key));
   }
 
   #valueOf(entry: EntryCursor, key: Uint8Array): Uint8Array | undefined {

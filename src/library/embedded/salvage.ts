@@ -8,17 +8,16 @@ import { BUILD_DIRECTORY, publishBuildSteps, restoreIntoDirectory } from '../../
 import { familyOf, nameOfFamily, SYSTEM_FAMILY } from '../../base/arguments/families.js';
 import type { BatchInput } from '../../base/arguments/types.js';
 import { CATALOG_KEY } from '../../base/auth/catalog-codec.js';
-import type { Env } from '../../base/env.js';
+import type { Clock, Env } from '../../base/env.js';
 import { IoError, NokvError } from '../../base/errors.js';
 import { isStrayName } from '../../base/files/stray-names.js';
 import { runOffThread } from '../../base/files/sync-steps.js';
 import type { UserRange } from '../../base/key-range.js';
 import { MIB } from '../../base/limits.js';
 import { corruptionHint } from '../../cluster/raftstore/repair/corruption-hint.js';
-import type { Core } from '../../engine/core/core.js';
 import { withBadSectors } from '../../engine/corruption/bad-sectors.js';
 import type { Finding } from '../../engine/corruption/findings.js';
-import { Db } from '../../engine/db.js';
+import type { Db } from '../../engine/db.js';
 import { readMode, STANDALONE, wrongMode } from '../../engine/files/mode-file.js';
 import { limitOfWorkdir } from '../../engine/files/workdir-access.js';
 import { mustHoldFiles } from '../../engine/inspect/check-workdir.js';
@@ -29,8 +28,8 @@ import { DATA_FAMILIES } from '../../engine/key.js';
 import type { FamilyName } from '../../engine/options.js';
 import { asRedisRow, coversEmptyKey, REDIS_EMPTY_KEY } from '../../engine/read/empty-key.js';
 import type { StoredRow } from '../../engine/read/row.js';
-import { openFor } from '../../engine/recovery/recovery.js';
 import { rangeOf, type RowRange } from '../../engine/requests.js';
+import { openScratchDb } from '../../engine/scratch-db.js';
 import { unlockCorruptWorkdir } from '../../engine/unlock-workdir.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import type { MarkedIndexes } from '../indexes/tools/tools.js';
@@ -46,9 +45,9 @@ export interface SalvageReport {
 }
 
 export interface SalvagedRows {
-  readonly pages: Iterable<readonly StoredRow[]>;
+  readonly pages: AsyncIterable<readonly StoredRow[]>;
   /** Reads another range. */
-  readonly scan: (range: RowRange) => Iterable<readonly StoredRow[]>;
+  readonly scan: (range: RowRange) => AsyncIterable<readonly StoredRow[]>;
   /** Returns the report, which is complete once all pages have been read. */
   report(): SalvageReport;
   close(): void;
@@ -60,10 +59,13 @@ export interface RepairReport extends SalvageReport {
   readonly rows: number;
 }
 
-export interface RepairOptions {
+export interface SalvageOptions {
   /** Keeps rows that may be stale. */
   readonly keepDoubtful: boolean;
   readonly signal: AbortSignal;
+}
+
+export interface RepairOptions extends SalvageOptions {
   readonly onProgress: (rows: number) => void;
   /**
    * Called for each defined collection whose indexes the new database has marked for a rebuild, or whose definition is
@@ -75,45 +77,31 @@ export interface RepairOptions {
 const PAGE_ROWS = 256;
 const PAGE_BYTES = MIB;
 
-/**
- * The rows of a range; `keepDoubtful` as in RepairOptions. Ascending only. @throws NokvError NOKV_NOT_FOUND,
- * NOKV_FORMAT, ModeError
- */
+/** Reads the rows of a range in ascending order. @throws NokvError NOKV_NOT_FOUND, NOKV_FORMAT, ModeError */
 export function salvageRows(
   workdir: string,
   range: RowRange,
-  keepDoubtful: boolean,
+  { keepDoubtful, signal }: SalvageOptions,
   onLoss?: LossListener,
 ): SalvagedRows {
-  const opened = openSalvage(workdir, keepDoubtful, onLoss);
-  const { limit = Infinity } = range;
+  const { salvage, clock, close } = openSalvage(workdir, keepDoubtful, onLoss);
   return {
-    pages: pagesOf(exportedRows(opened.salvage, range), limit),
-    scan: (other) => pagesOf(opened.salvage.read(rangeOf(familyOf(other), other)), Infinity),
-    report: () => reportOf(opened.salvage),
-    close: opened.close,
+    pages: pagesOf(exportedRows(salvage, range), clock, signal, range.limit),
+    scan: (other) => pagesOf(salvage.readInSlices(rangeOf(familyOf(other), other)), clock, signal),
+    report: () => reportOf(salvage),
+    close,
   };
 }
 
-function* exportedRows(salvage: Salvage, range: RowRange): Generator<SalvagedRow> {
+function* exportedRows(salvage: Salvage, range: RowRange): Generator<SalvagedRow | undefined> {
   if (coversEmptyKey(range)) yield* systemRow(salvage, REDIS_EMPTY_KEY).map(asRedisRow);
-  yield* salvage.read(rangeOf(familyOf(range), range));
+  yield* salvage.readInSlices(rangeOf(familyOf(range), range));
 }
 
 /** Returns a list with one row of the system family, or an empty list. */
 function systemRow(salvage: Salvage, key: Uint8Array): SalvagedRow[] {
   const family = familyOf({ columnFamily: SYSTEM_FAMILY });
   return [...salvage.read(rangeOf(family, { gte: key, lte: key }))];
-}
-
-/**
- * The database that a repair fills. Its `close` starts no flush: a successful repair has already flushed, and a failed
- * one deletes the rows.
- */
-class OutputDb extends Db {
-  protected override flushAtCloseBytes(): number {
-    return Infinity;
-  }
 }
 
 /**
@@ -133,8 +121,7 @@ export async function repairWorkdir(workdir: string, out: string, options: Repai
     mustBeEmpty(env, out);
     await restoreIntoDirectory(env, out, limitOfWorkdir(env.fs, workdir), async (directory) => {
       const build = env.fs.join(directory, BUILD_DIRECTORY);
-      const make = (core: Core): Db => new OutputDb(env, core.workdir, core.options, core);
-      const db = await openFor(env, build, { errorIfExists: true, durability: 'os' }, make);
+      const db = await openScratchDb(env, build, { errorIfExists: true, durability: 'os' });
       try {
         await writeRows(salvage, db, options);
         marked = await markLosses(db, salvage, lost);
@@ -159,13 +146,10 @@ async function writeRows(salvage: Salvage, db: Db, { signal, onProgress }: Repai
   const write = (page: readonly SalvagedRow[], columnFamily: FamilyName): Promise<void> =>
     db.batch(page.map((row) => putOf(row, columnFamily)));
   for (const family of DATA_FAMILIES) {
-    const rows = salvage.read(rangeOf(family, {}));
-    for (const page of pagesOf(rows, Infinity)) {
-      signal.throwIfAborted();
+    const rows = salvage.readInSlices(rangeOf(family, {}));
+    for await (const page of pagesOf(rows, db.parts.env.clock, signal)) {
       await write(page, nameOfFamily(family));
       onProgress(salvage.rows);
-      // The reads are synchronous, and most writes complete without a turn of the event loop, which a signal needs.
-      await db.parts.env.clock.nextTurn();
     }
   }
   for (const row of systemRow(salvage, REDIS_EMPTY_KEY)) await write([row], SYSTEM_FAMILY);
@@ -190,6 +174,7 @@ async function markLosses(db: Db, { findings }: Salvage, lost: readonly UserRang
 
 interface OpenSalvage {
   readonly salvage: Salvage;
+  readonly clock: Clock;
   /** The origin of a database that is built from these rows. */
   readonly origin: Origin;
   readonly close: () => void;
@@ -209,7 +194,7 @@ function openSalvage(workdir: string, keepDoubtful: boolean, onLoss?: LossListen
       inspection.close();
     };
     const origin = descendantOf(env, workdir, inspection.manifest.header?.identity);
-    return { salvage, origin, close };
+    return { salvage, clock: env.clock, origin, close };
   } catch (error) {
     inspection.close();
     throw error;
@@ -264,20 +249,33 @@ function reportOf({ doubtfulRows, lostValues, findings }: Salvage): SalvageRepor
   return { doubtful_rows: doubtfulRows, lost_values: lostValues, findings };
 }
 
-function* pagesOf(rows: Iterable<SalvagedRow>, limit: number): Generator<readonly SalvagedRow[], void, void> {
+/**
+ * Collects rows into pages, none of which is empty. The reads are synchronous, so the event loop gets a turn after each
+ * page and each slice, without which the process could not receive a signal.
+ */
+async function* pagesOf(
+  rows: Iterable<SalvagedRow | undefined>,
+  clock: Clock,
+  signal: AbortSignal,
+  limit = Infinity,
+): AsyncGenerator<readonly SalvagedRow[], void, void> {
   let page: SalvagedRow[] = [];
   let bytes = 0;
   let left = limit;
+  signal.throwIfAborted();
   if (left === 0) return;
   for (const row of rows) {
-    page.push(row);
-    bytes += row.key.length + row.value.length;
-    left--;
-    if (left > 0 && page.length < PAGE_ROWS && bytes < PAGE_BYTES) continue;
-    yield page;
-    if (left === 0) return;
-    page = [];
-    bytes = 0;
+    if (row !== undefined) {
+      page.push(row);
+      bytes += row.key.length + row.value.length;
+      if (--left === 0) break;
+      if (page.length < PAGE_ROWS && bytes < PAGE_BYTES) continue;
+      yield page;
+      page = [];
+      bytes = 0;
+    }
+    await clock.nextTurn();
+    signal.throwIfAborted();
   }
   if (page.length > 0) yield page;
 }

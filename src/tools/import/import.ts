@@ -73,6 +73,8 @@ export interface ImportOptions {
   readonly hasCheckpoint?: boolean;
   /** Counts and skips invalid lines instead of failing. */
   readonly isSkippingBad: boolean;
+  /** The hint for an invalid line, if the caller is not `nokv import`. */
+  readonly badLineHint?: string;
   /** Writes the key of a Redis collection only at the end, and only if the source has all its rows. */
   readonly isHoldingHeads?: boolean;
   /** Takes the stored keys of defined collections. Without it, they are copied like any other key. */
@@ -494,7 +496,7 @@ class ImportRun {
     const { line } = this.#reader;
     if (!isSkippingBad) {
       throw new NokvError('NOKV_INVALID', `Cannot import line ${line} of ${source}: ${problem}`, {
-        hint: fixOfMisreadFile(problem) ?? badLineHint(this.#options),
+        hint: fixOfMisreadFile(problem) ?? hintOfBadLine(this.#options),
         details: { source, line, offset: this.#position.offset },
       });
     }
@@ -581,7 +583,7 @@ class ImportRun {
       this.#position = { ...before, rows: before.rows - leftOut, bad: before.bad + leftOut };
       const code = hasCode(cause, 'NOKV_DUPLICATE') ? 'NOKV_DUPLICATE' : 'NOKV_INVALID';
       this.refusal = new NokvError(code, `Cannot import line ${line} of ${source}: ${problem}`, {
-        hint: badLineHint(this.#options),
+        hint: hintOfBadLine(this.#options),
         details: { ...cause.details, source, line, offset: before.offset },
       });
     }
@@ -648,10 +650,11 @@ class ImportRun {
   }
 }
 
-const badLineHint = ({ isDryRun, hasCheckpoint }: ImportOptions): string =>
-  isDryRun === true
-    ? 'Nothing was written. Correct the line, or give --skip-bad to count all bad lines'
-    : `Correct the line and run the import again${hasCheckpoint === false ? '' : ', which continues there'}; or give --skip-bad`;
+function hintOfBadLine({ badLineHint, isDryRun, hasCheckpoint }: ImportOptions): string {
+  if (badLineHint !== undefined) return badLineHint;
+  if (isDryRun === true) return 'Nothing was written. Correct the line, or give --skip-bad to count all bad lines';
+  return `Correct the line and run the import again${hasCheckpoint === false ? '' : ', which continues there'}; or give --skip-bad`;
+}
 
 const collectionName = (key: Uint8Array): string => `the Redis collection ${shownKey(encodeKey(FAMILY_DEFAULT, key))}`;
 

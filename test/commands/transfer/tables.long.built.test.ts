@@ -108,7 +108,9 @@ describe('sst build, ingest and export', () => {
     writeFileSync(path('used/.sort/mine'), 'x');
     writeFileSync(path('bad.jsonl'), `${lineOf('b')}\nno row\n`);
     const args = ['--out', path('used'), '--sort', '--json'];
-    expect(nokv(['sst', 'build', path('bad.jsonl'), ...args]).status).toBe(2);
+    const refused = nokv(['sst', 'build', path('bad.jsonl'), ...args]);
+    expect(refused.status).toBe(2);
+    expect(refused.stdout).toContain('Correct the line, and build the tables again');
     expect(readdirSync(path('used'))).toEqual(['.sort']);
     writeFileSync(path('two.jsonl'), textOf(['b', 'a']));
     expect(answerOf(nokv(['sst', 'build', path('two.jsonl'), ...args])).data.entries).toBe(2);

@@ -124,6 +124,21 @@ describe('Salvage', () => {
     expect(wrongRows(kept, rows).length).toBeLessThanOrEqual(kept.doubtful);
   });
 
+  it('keeps its doubts while another range is read in between', async () => {
+    const { disk } = await build();
+    const clone = damaged(disk, filesBelow(disk, '/db').findLast((name) => name.endsWith('.sst')) ?? '', 5000);
+    const inspection = openInspection(createDbEnv(8, clone), '/db', {});
+    const salvaging = new Salvage(inspection, false);
+    const keys: string[] = [];
+    for (const { key } of salvaging.read(WHOLE)) {
+      keys.push(String(Buffer.from(key)));
+      expect([...salvaging.read(rangeOf(FAMILY_DEFAULT, { gte: 'z' }))]).toEqual([]);
+    }
+    salvaging.close();
+    inspection.close();
+    expect(keys).toEqual([...salvage(clone).rows.keys()]);
+  });
+
   it('continues after an unreadable part of the disk', async () => {
     const { disk, rows } = await build();
     const tables = filesBelow(disk, '/db').filter((name) => name.endsWith('.sst'));

@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { FlushRunner } from '../../../src/engine/background/flush-runner.js';
+import { RangeTombstones } from '../../../src/engine/range-tombstones.js';
 import { open } from '../../../src/index.js';
 import { repairWorkdir } from '../../../src/library/embedded/salvage.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
@@ -45,4 +46,19 @@ it('does not flush the rows that it discards', async () => {
   expect(existsSync(out)).toBe(false);
   expect(await repairWorkdir(workdir, out, OPTIONS)).toMatchObject({ rows: 3000 });
   expect(flush.mock.calls.length).toBeGreaterThan(0);
+});
+
+it('notices an interruption while it skips deleted rows', async () => {
+  const { workdir, out } = await stage();
+  const db = await open(workdir);
+  await db.deleteRange('key', 'kez');
+  await db.close();
+  const controller = new AbortController();
+  const covers = vi.spyOn(RangeTombstones.prototype, 'covers').mockImplementationOnce(() => {
+    setImmediate(() => controller.abort(new Error('stopped')));
+    return true;
+  });
+  onTestFinished(() => covers.mockRestore());
+  await expect(repairWorkdir(workdir, out, { ...OPTIONS, signal: controller.signal })).rejects.toThrow('stopped');
+  expect(covers.mock.calls.length).toBeLessThan(1000);
 });
