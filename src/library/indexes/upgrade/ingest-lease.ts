@@ -88,6 +88,8 @@ export async function mustHaveNoIngest(keys: CollectionLayout, transaction: Byte
   const what = `Cannot change the version or the key of collection "${keys.name}"`;
   throw new NokvError('NOKV_INVALID', `${what}: an ingest into it has not finished`, {
     details: { collection: keys.name },
-    hint: `The version and the key are unchanged. Call define again after the ingest, or ${LEASE_MS / 1000} seconds after a kill, a timeout or a close has cut it off`,
+    hint:
+      'The version and the key are unchanged. Call define again after the ingest, ' +
+      `or ${LEASE_MS / 1000} seconds after a kill, a timeout or a close has cut it off`,
   });
 }
