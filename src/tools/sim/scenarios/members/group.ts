@@ -161,10 +161,20 @@ export class Group {
     );
   }
 
-  /** Ends the work. The faults must be over. @throws (rejects) Violation */
+  /**
+   * Runs until `isDone` holds, for at most CALM_MS after the end of the last fault. Freezes of one process add up, so
+   * they can outlast the storm by more than that time.
+   * @throws (rejects) Violation
+   */
+  untilAfterFaults(otherwise: string, isDone: () => boolean): Promise<void> {
+    const faultsLeftMs = Math.max(0, Math.ceil(this.excuses.disturbedMs - this.machine.nowMs));
+    return this.#run.until(otherwise, faultsLeftMs + CALM_MS, isDone);
+  }
+
+  /** Ends the work. No further fault may begin. @throws (rejects) Violation */
   async endWork(): Promise<void> {
     this.#isOver = true;
-    await this.#run.until('the members do not finish their calls', CALM_MS, () => this.isIdle);
+    await this.untilAfterFaults('the members do not finish their calls', () => this.isIdle);
   }
 
   /** Calls `endWork`, and checks all histories. @throws (rejects) Violation */

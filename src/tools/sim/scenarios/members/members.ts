@@ -14,7 +14,7 @@ import { drawPlan, type FaultKind, type Plan, type StrikeKind } from '../../plan
 import type { Scenario, SeedOptions, SimRun } from '../../run.js';
 import type { Program } from '../../world/shared-machine.js';
 import { checkAftermath } from './aftermath.js';
-import { CALM_MS, Group, type GroupPlan, type Life, WORKDIR } from './group.js';
+import { Group, type GroupPlan, type Life, WORKDIR } from './group.js';
 import { checkWaitsIn } from './waits.js';
 
 const KINDS: readonly FaultKind[] = ['kill', 'power', 'freeze', 'reset', 'slow'];
@@ -131,7 +131,7 @@ class Storm {
     const { syncUsMax } = machine;
     machine.syncUsMax = 300_000;
     this.#group.leave(life, () => this.#cutPower());
-    await this.#run.until('a member does not close', CALM_MS, () => !lives.has(life));
+    await this.#group.untilAfterFaults('a member does not close', () => !lives.has(life));
     machine.syncUsMax = syncUsMax;
   }
 

@@ -24,7 +24,7 @@ export async function checkWaitsIn(run: SimRun, group: Group, options: OpenOptio
   const { machine } = group;
   // An idle member may still be frozen, and may close when it wakes up.
   const isCalm = (): boolean => group.isIdle && machine.nowMs > group.excuses.disturbedMs + 1;
-  await run.until('the faults do not end', CALM_MS, isCalm);
+  await group.untilAfterFaults('the faults do not end', isCalm);
   const random = run.world.random('waits');
   const observer = machine.start('observer');
   const clock = { nowMs: () => machine.nowMs, sleep: (ms: number) => observer.env.clock.sleep(ms) };
