@@ -263,6 +263,14 @@ export function testWhereRefusals(test: Test): void {
     for (const where of plain as object[]) expect(await bookings.count({ where })).toBe(6);
   });
 
+  test('refuses a path with an empty part', async (shape) => {
+    const bookings = await bookingsOf(shape);
+    for (const path of ['', '.', '.room', 'room.', 'room..name']) {
+      await expect(bookings.find({ where: { [path]: 1 } })).rejects.toThrow('has no valid path');
+      await expect(bookings.find({ orderBy: path as 'room' })).rejects.toThrow('orderBy must be a field');
+    }
+  });
+
   test('takes inherited names for ordinary fields, which no row has', async (shape) => {
     const bookings = await bookingsOf(shape);
     for (const json of ['{"__proto__":"a"}', '{"constructor.name":"Object"}', '{"room.length":1}']) {

@@ -75,12 +75,19 @@ export class IndexBounds {
   /** True if every entry of the range has the leading values of the typed fields, and therefore their types too. */
   readonly #isUniform: boolean = true;
 
+  /** Selects all entries of an encoded range, and checks no types. */
+  constructor(shape: IndexShape, encoded: ByteRange);
   /**
    * `tupleOf` validates the values of a bound, and returns them as an entry would hold them. `hasBigints` is false if
    * the encoding of the rows cannot store a bigint. @throws TypeError
    */
-  constructor(shape: IndexShape, given: GivenRange, tupleOf: (given: unknown) => Tuple, hasBigints = true) {
+  constructor(shape: IndexShape, given: GivenRange, tupleOf: (given: unknown) => Tuple, hasBigints?: boolean);
+  constructor(shape: IndexShape, given: GivenRange, tupleOf?: (given: unknown) => Tuple, hasBigints = true) {
     this.#shape = shape;
+    if (tupleOf === undefined) {
+      this.range = given as ByteRange;
+      return;
+    }
     const prefix = given.prefix === undefined ? undefined : this.#encode(tupleOf(given.prefix));
     const bounds: Bound[] = [];
     for (const name of BOUND_NAMES) {
@@ -111,11 +118,6 @@ export class IndexBounds {
     this.range = { prefix: key, gte: whole.start, lt: whole.end };
     this.#isUniform = this.#typedFields.every(({ lead }) => containsRange({ start: lead, end: behind(lead) }, whole));
     this.#parts = parts.length > 1 ? parts : undefined;
-  }
-
-  /** Returns the bounds that select all entries of an encoded range, and check no types. */
-  static exactly(shape: IndexShape, range: ByteRange): IndexBounds {
-    return Object.assign(new IndexBounds(shape, {}, () => []), { range });
   }
 
   /** The ranges that together contain exactly the selected entries. */

@@ -404,7 +404,7 @@ export class IndexReader implements IndexShape {
     const bounds =
       encoded === undefined
         ? new IndexBounds(this, { prefix, gte, gt, lte, lt }, tupleOf, hasBigints)
-        : IndexBounds.exactly(this, encoded);
+        : new IndexBounds(this, encoded);
     return { bounds, snapshot, options: Object.assign(options, bounds.range) };
   }
 

@@ -160,9 +160,12 @@ function readOf(keys: CollectionKeys, query: object, names: ReadonlySet<string>,
   if ((options.maxRead ?? Infinity) !== Infinity) {
     mustConfineCursor(keys, conditions, remaining, order);
   }
-  const suspects = new Set<Condition>();
-  const filter = residualFilter(keys.encodings, remaining, options.filter, suspects);
-  if (filter !== undefined) options.filter = filter;
+  let suspects: Iterable<Condition> = [];
+  if (remaining.length > 0) {
+    const found = new Set<Condition>();
+    options.filter = residualFilter(keys.encodings, remaining, options.filter, found);
+    suspects = found;
+  }
   const values = fixed.map((condition) => (condition as { readonly value: IndexValue }).value);
   const served = interval && (ranged as Read['served']);
   const hasTextKeys = path.index === undefined && keys.encodings.keyEncoding === 'utf8';

@@ -31,7 +31,7 @@ export interface EmptyRead {
   /** The conditions that the filter tests. */
   readonly remaining: readonly Condition[];
   /** Those of the remaining conditions that have met a value of a type that they cannot match. */
-  readonly suspects: ReadonlySet<Condition>;
+  readonly suspects: Iterable<Condition>;
 }
 
 /**

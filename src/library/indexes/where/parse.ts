@@ -55,7 +55,7 @@ export function conditionsOf(collection: Collection, where: unknown): Condition[
   const conditions: Condition[] = [];
   let ranged: string | undefined;
   for (const field in where) {
-    if (!PATH.test(field)) {
+    if (!isPath(field)) {
       throw badField(collection, field, ['has no valid path', 'Name a field such as "email" or "address.city"']);
     }
     const given = where[field];
@@ -75,6 +75,9 @@ export function conditionsOf(collection: Collection, where: unknown): Condition[
   }
   return conditions;
 }
+
+/** True if no part of a dotted path is empty. Most fields have no dot, and skip the slower regular expression. */
+const isPath = (field: string): boolean => (field.includes('.') ? PATH.test(field) : field !== '');
 
 /** Returns the bounds of a range, null for `isNull`, and undefined for any other object. */
 function boundsIn(value: object): Readonly<Record<string, unknown>> | null | undefined {
@@ -156,9 +159,10 @@ function faultInJson(value: unknown, isBound: boolean): Fault | undefined {
 }
 
 /** Returns the fields of `orderBy`. @throws NokvError NOKV_INVALID */
-export function orderOf(collection: Collection, orderBy: unknown = []): readonly string[] {
+export function orderOf(collection: Collection, orderBy: unknown): readonly string[] {
+  if (orderBy === undefined) return [];
   const fields: readonly unknown[] = Array.isArray(orderBy) ? [...new Set(orderBy)] : [orderBy];
-  if (fields.every((field): field is string => typeof field === 'string' && PATH.test(field))) return fields;
+  if (fields.every((field): field is string => typeof field === 'string' && isPath(field))) return fields;
   const hint = "Pass a path such as 'start' or ['room', 'start']. The option reverse gives the direction";
   throw refusal(collection, 'orderBy', ['orderBy must be a field or a list of fields', hint]);
 }

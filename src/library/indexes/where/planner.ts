@@ -44,7 +44,8 @@ export function accessPathsOf<I extends IndexShape>({ key = [] }: RowForm, index
   const ofIndexes = indexes
     .filter(({ each }) => each === undefined)
     .map((index) => {
-      const { fields, ignoreCase: folded = [], sparse: isSparse = false } = index;
+      // The arrays of an index are frozen, and V8 iterates faster over plain copies.
+      const [fields, folded, isSparse] = [[...index.fields], [...(index.ignoreCase ?? [])], index.sparse ?? false];
       return { index, fields, order: [...new Set([...fields, ...keyFields])], folded, isSparse, isTotal };
     });
   return [
@@ -59,7 +60,7 @@ export function planOf<I, C extends Constraint>(
   conditions: readonly C[],
   orderBy: readonly string[],
 ): Plan<I, C> | undefined {
-  const wanted = freeFields(orderBy, conditions);
+  const wanted = orderBy.length === 0 ? orderBy : freeFields(orderBy, conditions);
   let best: Plan<I, C> | undefined;
   let bestScore = -1;
   for (const path of paths) {

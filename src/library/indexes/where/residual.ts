@@ -16,8 +16,7 @@ export function residualFilter(
   conditions: readonly Condition[],
   filter: AnyFilter | undefined,
   suspects: Set<Condition>,
-): AnyFilter | undefined {
-  if (conditions.length === 0) return filter;
+): AnyFilter {
   const tests = conditions.map((condition) => testOf(condition, suspects));
   return filterOf(encodings, tests, filter);
 }
