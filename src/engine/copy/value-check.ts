@@ -4,12 +4,13 @@
  * too.
  */
 
+import { SLICE_BYTES } from '../../base/time/sliced-work.js';
 import { KIND_VALUE_POINTER } from '../entry.js';
 import type { OpenTable } from '../tree/tree-version.js';
 import { pointerFileNumber, pointerStart } from '../value-pointer.js';
 import type { ValueLogReader } from '../vlog/reader.js';
 
-/** The number of entries per step. */
+/** A step ends after this many entries, or after SLICE_BYTES bytes of entries and values. */
 const STEP_ENTRIES = 4096;
 
 /**
@@ -26,13 +27,17 @@ export function* checkValuesBehind(
     if (!meta.valueLog.some((reference) => reference.fileNumber === fileNumber)) continue;
     const cursor = reader.newCursor({ fillCache: false });
     try {
-      let entries = 0;
+      let [entries, bytes] = [0, 0];
       for (cursor.first(); cursor.valid; cursor.next()) {
-        if (++entries % STEP_ENTRIES === 0) yield;
-        const { kind, valueBytes, valueStart } = cursor;
+        if (++entries % STEP_ENTRIES === 0 || bytes >= SLICE_BYTES) {
+          bytes = 0;
+          yield;
+        }
+        const { kind, keyLength, valueBytes, valueStart, valueLength } = cursor;
+        bytes += keyLength + valueLength;
         if (kind !== KIND_VALUE_POINTER) continue;
         if (pointerFileNumber(valueBytes, valueStart) !== fileNumber) continue;
-        if (pointerStart(valueBytes, valueStart) >= from) valueLog.read(valueBytes, valueStart);
+        if (pointerStart(valueBytes, valueStart) >= from) bytes += valueLog.read(valueBytes, valueStart).length;
       }
     } finally {
       cursor.close();

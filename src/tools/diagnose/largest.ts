@@ -13,21 +13,11 @@
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { compareStarts } from '../../base/key-range.js';
 import type { Db } from '../../engine/db.js';
-import type { EntryCursor } from '../../engine/iterators/entry-cursor.js';
-import { ValueMemory } from '../../engine/iterators/value-memory.js';
-import { SCAN_PAUSED } from '../../engine/read/async-steps.js';
-import { type RowMaker, userKey } from '../../engine/read/row.js';
-import type { Scan } from '../../engine/read/scan.js';
 import type { RowRange } from '../../engine/requests.js';
-import { rowBytesOf } from '../../engine/sst/size-samples.js';
+import { type RowSize, visitRowSizes } from '../row-store/row-sizes.js';
 import { type CollectionPlace, placeOfKey } from './collection-names.js';
 
-export interface LargeKey extends CollectionPlace {
-  /** The stored key, which includes the prefix of its collection. */
-  readonly key: Uint8Array;
-  /** The size of the key's value. */
-  readonly value_bytes: number;
-}
+export interface LargeKey extends RowSize, CollectionPlace {}
 
 export interface LargePrefix extends CollectionPlace {
   /** The stored prefix, or undefined for the group of keys that have none. */
@@ -64,8 +54,6 @@ export interface LargestOptions {
 /** The limit on the groups of keys without a separator. */
 const WORDS_MAX = 1000;
 const WORD_BYTES_MAX = 100;
-/** The number of rows between two calls of `onProgress`. */
-const STEP_ROWS = 4096;
 
 /** @throws CorruptionError, IoError */
 export async function findLargest(db: Db, range: RowRange, options: LargestOptions): Promise<Largest> {
@@ -79,19 +67,13 @@ export async function measureRanges(
   { count, depth, onProgress }: LargestOptions,
 ): Promise<LargestPart> {
   const tally = new Tally(count, depth);
-  for (const { columnFamily, prefix, gte, lt } of ranges) {
-    const given = Object.entries({ columnFamily, prefix, gte, lt }).filter(([, value]) => value !== undefined);
-    const scan = db.scan({ keysOnly: true, ...Object.fromEntries(given) });
-    scan.decodeCopiesWith(largeKeyMaker, false);
-    scan.pauseAtDeadEntries();
-    try {
-      for (let row = nextOf(scan); row !== undefined; row = nextOf(scan)) {
-        if (row !== 'paused') tally.add(row);
-        if (row === 'paused' || tally.rows % STEP_ROWS === 0) await onProgress(tally.rows);
-      }
-    } finally {
-      scan.close();
-    }
+  for (const range of ranges) {
+    await visitRowSizes(
+      db,
+      range,
+      (row) => tally.add(row),
+      () => onProgress(tally.rows),
+    );
     tally.endRange();
   }
   return tally.part();
@@ -181,33 +163,6 @@ function groupLength(key: Uint8Array, { part }: CollectionPlace, offset: number,
   if (depth === 1 || part !== undefined) return offset;
   const length = prefixLength(key.subarray(offset), depth - 1);
   return length === 0 ? 0 : offset + length;
-}
-
-/**
- * Returns the next row, or undefined at the end. It returns 'paused' among deleted and expired entries, which may be
- * gigabytes.
- */
-function nextOf(scan: Scan): LargeKey | 'paused' | undefined {
-  try {
-    return scan.next() as LargeKey | undefined;
-  } catch (error) {
-    if (error === SCAN_PAUSED) return 'paused';
-    throw error;
-  }
-}
-
-function largeKeyMaker(): RowMaker<LargeKey> {
-  const memory = new ValueMemory();
-  return {
-    rowOf: (cursor) => {
-      const { kind, keyBytes, keyStart, keyLength, valueBytes, valueStart, valueLength } = cursor as EntryCursor;
-      const rowBytes = rowBytesOf(keyLength, kind, valueBytes, valueStart, valueLength);
-      return {
-        key: userKey(keyBytes, keyStart, keyLength, memory),
-        value_bytes: rowBytes - keyLength,
-      };
-    },
-  };
 }
 
 /**

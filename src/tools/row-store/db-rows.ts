@@ -8,13 +8,12 @@ import type { DbIterator } from '../../engine/read/db-iterator.js';
 import type { StoredRow } from '../../engine/read/row.js';
 import type { ReadOptions, RowRange } from '../../engine/requests.js';
 import type { OpenCollections } from '../../library/indexes/open-collections.js';
+import { type RowSize, visitRowSizes } from './row-sizes.js';
 import type { ImportNotes, RowStore, RowWrite } from './row-store.js';
 
 /** A page ends with the row that reaches either limit. */
 export const PAGE_ROWS = 256;
 export const PAGE_BYTES: number = 256 * 1024;
-/** `measure` yields to the event loop after this many rows. */
-const TURN_ROWS = 1024;
 /** The time argument that makes an entry reader use the current time. */
 const NOW = 0;
 
@@ -86,17 +85,14 @@ export class DbRows implements RowStore {
     signal: AbortSignal,
   ): Promise<{ rows: number; bytes: number }> {
     const size = { rows: 0, bytes: 0 };
-    const iterator = this.#db.iterator(range);
-    try {
-      for (let isOnRow = iterator.first(); isOnRow; isOnRow = iterator.next()) {
-        size.bytes += iterator.key.length + iterator.valueBytes;
-        if (++size.rows % TURN_ROWS !== 0) continue;
-        await this.#db.parts.env.clock.nextTurn();
-        signal.throwIfAborted();
-      }
-    } finally {
-      iterator.close();
-    }
+    const add = ({ key, value_bytes: valueBytes }: RowSize): void => {
+      size.rows++;
+      size.bytes += key.length + valueBytes;
+    };
+    await visitRowSizes(this.#db, range, add, async () => {
+      await this.#db.parts.env.clock.nextTurn();
+      signal.throwIfAborted();
+    });
     return size;
   }
 

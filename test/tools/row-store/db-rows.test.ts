@@ -22,6 +22,17 @@ describe('DbRows', () => {
     return { store: new DbRows(await openDb(env, '/db')), nowMs: () => env.clock.nowMs() };
   });
 
+  it('stops measuring among deleted rows when the signal aborts', async () => {
+    await using db = await openDb(createDbEnv(), '/db');
+    const keys = Array.from({ length: 5000 }, (_, i) => `k${i}`);
+    await db.batch(keys.map((key) => ({ type: 'put', key, value: 'v' })));
+    await db.batch(keys.map((key) => ({ type: 'del', key })));
+    const controller = new AbortController();
+    const measuring = new DbRows(db).measure({}, controller.signal);
+    controller.abort(new Error('stopped'));
+    await expect(measuring).rejects.toThrow('stopped');
+  });
+
   it('reads the values and expiry times of many keys with one reader', async () => {
     const env = createDbEnv();
     const db = await openDb(env, '/db');
