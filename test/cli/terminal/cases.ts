@@ -20,6 +20,8 @@ export interface LastingCase extends Case {
   readonly leaves?: readonly string[];
   /** For a command that runs until it is stopped: matches what it prints at the end. Its exit status is 0. */
   readonly stops?: RegExp;
+  /** True if `shows` appears only after the command has started a local cluster. */
+  readonly startsCluster?: boolean;
   /** True if its orderly shutdown waits for the cluster. It must then say so, and obey a second Ctrl-C. */
   readonly needsClusterToStop?: boolean;
   /** True if the command reads keys, so that the system suspends it in the background, like an editor. */
@@ -182,6 +184,7 @@ export const LASTING: Cases<LastingCase> = {
   'cluster up': {
     args: '--home home --nodes 1',
     shows: /stop +Ctrl-C/,
+    startsCluster: true,
     stops: /stopping/,
     leaves: ['home'],
   },
@@ -217,6 +220,7 @@ export const LASTING: Cases<LastingCase> = {
   'migrate run': {
     ...onCopy('db', '--home home --replicas 1'),
     shows: /stop +Ctrl-C/,
+    startsCluster: true,
     stops: /stopping/,
     leaves: ['home'],
   },

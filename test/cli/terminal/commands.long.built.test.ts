@@ -27,6 +27,8 @@ const SLOW_DISK = { SLOW_WORLD_RATE: String(LARGE_BYTES / 10) };
 const SILENT_PEER = { SLOW_WORLD_PATIENT: '1' };
 /** A command that was going to draw, to flood or to be suspended has done so after this time. */
 const OBSERVED_MS = 800;
+/** On a busy machine, a command can take half a minute to start a local cluster. */
+const CLUSTER_START_MS = 120_000;
 const MODES: readonly Mode[] = ['foreground', 'background', 'sizeless'];
 const SPINNER = /^[⠀-⣿] /;
 /** Durations, times and the free space of the disk change between two runs. */
@@ -145,7 +147,8 @@ describe.runIf(hasLinux('/proc') && hasProgram('script'))('on a terminal', async
       expect(session.output).not.toContain('\x1b');
       if (mode === 'background') session.type('\n');
     }
-    if (mode !== 'sizeless' || one.stops !== undefined) await session.shows(one.shows);
+    const timeout = one.startsCluster === true ? CLUSTER_START_MS : undefined;
+    if (mode !== 'sizeless' || one.stops !== undefined) await session.shows(one.shows, timeout);
     if (mode === 'background') await session.until('the foreground', () => session.isInForeground);
     expect(session.status, session.screen).toBeUndefined();
     if (one.isInteractive !== true) expect(session.hasSameModes, 'the modes meanwhile').toBe(true);

@@ -19,7 +19,7 @@ const COLUMNS = 80;
  */
 export type Mode = 'foreground' | 'background' | 'sizeless' | 'piped';
 
-const WAIT = { timeout: 20_000, interval: 20 };
+const WAIT_MS = 20_000;
 const START = /started (\d+) (\S+) (\S+)\r\n/;
 const END = /ended (\d+) (\S+)\r\n/;
 
@@ -114,13 +114,13 @@ export class Session {
   }
 
   /** @throws if the command ends before the condition holds */
-  async until(what: string, holds: () => boolean): Promise<void> {
-    await vi.waitUntil(() => holds() || this.status !== undefined, WAIT).catch(() => undefined);
+  async until(what: string, holds: () => boolean, timeout = WAIT_MS): Promise<void> {
+    await vi.waitUntil(() => holds() || this.status !== undefined, { timeout, interval: 20 }).catch(() => undefined);
     if (!holds()) throw new Error(`Expected ${what}; status ${this.status}:\n${this.screen}`);
   }
 
-  shows(pattern: RegExp): Promise<void> {
-    return this.until(String(pattern), () => this.drawn.some((line) => pattern.test(line)));
+  shows(pattern: RegExp, timeout?: number): Promise<void> {
+    return this.until(String(pattern), () => this.drawn.some((line) => pattern.test(line)), timeout);
   }
 
   async ended(): Promise<void> {

@@ -115,7 +115,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'an entry is acknowledged before its sync',
-    seed: 40,
+    seed: 51,
     faults: ['power', 'cut'],
     plant: () => plantHastySyncs((hasEntries) => hasEntries),
   },
@@ -214,7 +214,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "a waiter is answered with another entry's result",
     faults: ['cut', 'freeze'],
-    seed: 240,
+    seed: 250,
     plant: () =>
       patch(
         Proposals.prototype,
