@@ -137,13 +137,13 @@ function positionsOf(index: IndexShape | undefined, key: string, ticket: Ticket)
     .map((tuple) => [...folded(index, tuple), key]);
 }
 
-function isInRange({ index, bounds }: Query, { key, position }: Entry, takesNulls = false): boolean {
+function isInRange({ index, bounds }: Query, { key, position }: Entry, takesLaterNulls = false): boolean {
   return Object.entries(bounds).every(([name, bound]) => {
     if (typeof bound === 'string' && name === 'prefix') return key.startsWith(bound);
     const values = typeof bound === 'string' ? [bound] : folded(index!, bound);
     // A null decides the comparison only if the bound names it.
-    const deciding = position[values.findIndex((value, i) => compareValues(position[i] ?? null, value) !== 0)];
-    if (deciding === null && !takesNulls) return false;
+    const deciding = values.findIndex((value, i) => compareValues(position[i] ?? null, value) !== 0);
+    if (position[deciding] === null && !(takesLaterNulls && deciding > 0)) return false;
     const order = compare(position, values);
     return { prefix: order === 0, gte: order >= 0, gt: order > 0, lte: order <= 0, lt: order < 0 }[name];
   });
@@ -161,7 +161,7 @@ export function entriesOf(rows: Rows, query: Query): Entry[] {
 export function hasGap(rows: Rows, query: Query): boolean {
   return [...rows]
     .flatMap(([key, value]) => positionsOf(query.index, key, value).map((position) => ({ key, value, position })))
-    .some((entry) => entry.position[0] !== null && isInRange(query, entry, true) && !isInRange(query, entry));
+    .some((entry) => isInRange(query, entry, true) && !isInRange(query, entry));
 }
 
 export const isMatch = (query: Query, { key, value }: Row): boolean => FILTERS[query.filter]?.(value, key) ?? true;
