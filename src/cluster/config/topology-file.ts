@@ -160,16 +160,19 @@ function newRegions(
 
 /** Writes a new topology file. @throws NokvError NOKV_INVALID if the file exists; IoError */
 export function writeTopology(path: string, topology: Topology): void {
-  const { fs } = createNodeEnv();
-  if (fs.stat(path) !== undefined) {
-    throw new NokvError('NOKV_INVALID', `Cannot write the topology: ${path} already exists`, {
-      hint: 'An existing cluster needs its topology file. Choose another path, or move the file aside',
-    });
-  }
-  runBlocking(createFileSteps(fs, path, encodeTopology(topology, path)));
+  refuseExistingTopology(path);
+  runBlocking(createFileSteps(createNodeEnv().fs, path, encodeTopology(topology, path)));
 }
 
-/** Replaces a topology file atomically. @throws IoError */
+/** @throws NokvError NOKV_INVALID if `path` exists, even as a symbolic link without a target */
+export function refuseExistingTopology(path: string): void {
+  if (createNodeEnv().fs.lstat(path) === undefined) return;
+  throw new NokvError('NOKV_INVALID', `Cannot write the topology: ${path} already exists`, {
+    hint: 'An existing cluster needs its topology file. Choose another path, or move the file aside',
+  });
+}
+
+/** Creates or replaces a topology file atomically. @throws IoError */
 export function replaceTopology(path: string, topology: Topology): void {
   const { fs } = createNodeEnv();
   const draft = `${path}.new`;
@@ -179,13 +182,13 @@ export function replaceTopology(path: string, topology: Topology): void {
 
 /** `path` names the file in errors. @throws NokvError NOKV_INVALID for a topology that `readTopology` would reject */
 function encodeTopology(topology: Topology, path: string): Uint8Array {
-  const bytes = new TextEncoder().encode(textOf(topology));
+  const bytes = new TextEncoder().encode(topologyTextOf(topology));
   parseTopology(bytes, path);
   return bytes;
 }
 
 /** Formats a topology as JSON with one line per region, because there may be thousands of regions. */
-function textOf({ regions = [], ...rest }: Topology): string {
+export function topologyTextOf({ regions = [], ...rest }: Topology): string {
   const head = JSON.stringify(rest, null, 2).slice(0, -'\n}'.length);
   const lines = regions.map((region) => `    ${JSON.stringify(region)}`).join(',\n');
   return `${head},\n  "regions": [\n${lines}\n  ]\n}\n`;

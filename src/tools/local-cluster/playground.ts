@@ -6,6 +6,7 @@
  *   nokv-*.json           replace that file in a cluster that was created from the user's file (home-files.ts)
  *   redis_flags           the size limit of the Redis gateways, if one was given (cache-file.ts)
  *   let_everybody_in      exists if the nodes serve all users of the machine (open-file.ts)
+ *   pending_member        exists while a migration creates the folder, and becomes the `member` file of its store
  *   node-N/               a store
  *   pd/, or pd-N/         a PD member
  *   lock/                 held by a command while it starts, stops or deletes nodes; other commands wait
@@ -19,9 +20,8 @@
  *   member                marks that the node has been bootstrapped; from then on, an empty workdir means a lost disk
  */
 
-import { IoError, NokvError } from '../../base/errors.js';
+import { NokvError } from '../../base/errors.js';
 import { privateLimit } from '../../base/files/file-access.js';
-import { isStrayName } from '../../base/files/stray-names.js';
 import { shellWord } from '../../base/text/shell-word.js';
 import { unlessAborted } from '../../base/time/aborted.js';
 import { Poller } from '../../base/time/poll.js';
@@ -30,7 +30,6 @@ import {
   readTopologySource,
   replaceTopology,
   TOPOLOGY_NAME,
-  writeTopology,
 } from '../../cluster/config/topology-file.js';
 import { type ResolvedStore, resolveStore, type Topology } from '../../cluster/config/topology.js';
 import { isPdStore, PD_REGION } from '../../cluster/rpc/pd-region.js';
@@ -44,8 +43,9 @@ import type { Statuses } from '../../library/client/admin/cluster-status.js';
 import { healthProblem } from '../diagnose/readiness.js';
 import { CACHE_FILE_NAME, cacheFileText, readCacheFile } from './cache-file.js';
 import { closeFolders } from './close-folders.js';
-import { COMPLETED_NAME, ORIGIN_NAME, topologyFileIn, usersFileError } from './home-files.js';
-import { HOME_LOCK_NAME, withHomeLock } from './home-lock.js';
+import { checkHome, createHome, isAdoptionPending, PENDING_MEMBER_NAME } from './create-home.js';
+import { COMPLETED_NAME, topologyFileIn, usersFileError } from './home-files.js';
+import { withHomeLock } from './home-lock.js';
 import { type KnownNode, knownNodes, storeName } from './known-nodes.js';
 import { mustMatch, newLocalTopology, type PlaygroundSpec, withOtherPorts } from './local-topology.js';
 import { LogTail } from './log-tail.js';
@@ -200,30 +200,41 @@ export class Playground {
     const path = settledPath(fs, home);
     checkHome(path);
     return withHomeLock(path, async () => {
-      const { workdir, clusterId, storeId } = adopted;
-      const there = Playground.toContinue(path, adopted);
-      if (there !== undefined) {
-        there.#setAccess(adopted);
-        return there;
-      }
-      const topology = await newLocalTopology(path, { nodes, pd });
-      const stores = topology.stores.map((store, i) => ({
-        ...store,
-        store_id: storeId + i,
-        ...(i === 0 ? { work_dir: workdir } : {}),
-      }));
-      const peers = stores.map(({ store_id: id }) => ({ store_id: id }));
-      const regions = [{ id: 1, peers }];
-      const cluster_id = clusterId ?? topology.cluster_id;
-      writeTopology(fs.join(path, TOPOLOGY_NAME), { ...topology, cluster_id, stores, regions });
-      const cluster = new Playground(path, readTopology(fs.join(path, TOPOLOGY_NAME)));
-      const name = storeName(storeId);
-      const limit = privateLimit(limitOfWorkdir(fs, workdir));
-      for (const { store_id: id } of stores) fs.makeDirectory(fs.join(path, storeName(id)), limit);
-      writeText(cluster.#file(name, 'member'), '');
+      const cluster =
+        Playground.toContinue(path, adopted) ?? (await Playground.#createAround(path, adopted, nodes, pd));
+      cluster.#finishAdoption(adopted.workdir);
       cluster.#setAccess(adopted);
       return cluster;
     });
+  }
+
+  /** Writes the topology of a cluster whose first store uses the adopted workdir. The caller holds the lock. */
+  static async #createAround(path: string, adopted: AdoptedWorkdir, nodes: number, pd: number): Promise<Playground> {
+    const { workdir, clusterId, storeId } = adopted;
+    const topology = await newLocalTopology(path, { nodes, pd });
+    const stores = topology.stores.map((store, i) => ({
+      ...store,
+      store_id: storeId + i,
+      ...(i === 0 ? { work_dir: workdir } : {}),
+    }));
+    const peers = stores.map(({ store_id: id }) => ({ store_id: id }));
+    const regions = [{ id: 1, peers }];
+    const cluster_id = clusterId ?? topology.cluster_id;
+    createHome(path, { ...topology, cluster_id, stores, regions }, { isAdoption: true });
+    return new Playground(path, readTopology(fs.join(path, TOPOLOGY_NAME)));
+  }
+
+  /**
+   * Creates the folders of the stores, and renames `pending_member` to the `member` file of the first store. An earlier
+   * run may have been killed before this step. With that `member` file, `#mustNotBePartlyEmpty` lets the other nodes
+   * start with --init, which is safe only for a topology that an adoption has created.
+   */
+  #finishAdoption(workdir: string): void {
+    const [first] = this.#known;
+    if (first === undefined || !isAdoptionPending(this.home)) return;
+    const limit = privateLimit(limitOfWorkdir(fs, workdir));
+    for (const { storeId } of this.stores) fs.makeDirectory(fs.join(this.home, storeName(storeId)), limit);
+    fs.rename(fs.join(this.home, PENDING_MEMBER_NAME), this.#file(first.name, 'member'));
   }
 
   /**
@@ -264,7 +275,7 @@ export class Playground {
       return there;
     }
     const topology = await newLocalTopology(path, wanted);
-    writeTopology(fs.join(path, TOPOLOGY_NAME), topology);
+    createHome(path, topology, { isAdoption: false });
     return new Playground(path, topology);
   }
 
@@ -536,27 +547,3 @@ export class Playground {
 
 const ERROR_PREFIX = 'Error: ';
 const HINT_PREFIX = '  hint: ';
-
-/**
- * Checks that a folder may serve as the home of a playground. The caller need not hold the lock of the folder, so
- * another command may create or delete the cluster during this call.
- * @throws NokvError NOKV_INVALID if the folder holds other files and no playground
- */
-function checkHome(path: string): void {
-  if (fs.stat(path) === undefined || topologyFileIn(path) !== undefined) return;
-  let names: readonly string[];
-  try {
-    names = fs.list(path);
-  } catch (error) {
-    if (error instanceof IoError && error.errno === 'ENOENT') return;
-    throw error;
-  }
-  // The topology is the first file of a cluster to be created, and the last to be deleted.
-  if (names.includes(COMPLETED_NAME)) return;
-  if (names.includes(ORIGIN_NAME)) throw usersFileError(path);
-  if (names.includes(TOPOLOGY_NAME)) return;
-  if (names.every((name) => name === HOME_LOCK_NAME || isStrayName(name))) return;
-  throw new NokvError('NOKV_INVALID', `Cannot create a cluster in ${path}: it holds other files`, {
-    hint: 'Name a new folder with --home',
-  });
-}

@@ -1,7 +1,7 @@
 /**
  * Deletes a playground from its home folder (playground.ts has the layout). A topology file does not prove that the
  * folder is a playground, because `nokv config init` writes one into the user's project. The proof is the folder of a
- * node that a playground has started.
+ * node that a playground has started, or the `pending_member` file of a migration.
  */
 
 import type { Fs } from '../../base/env.js';
@@ -12,6 +12,7 @@ import { isEmptyWorkdir } from '../../cluster/config/topology-warnings.js';
 import { settledPath } from '../../engine/files/settled-path.js';
 import { isInside, pathSeenFrom, removeIfEmpty, removeTree, removeTreeInside } from '../../env/node-processes.js';
 import { CACHE_FILE_NAME } from './cache-file.js';
+import { isAdoptionPending, PENDING_MEMBER_NAME } from './create-home.js';
 import { COMPLETED_NAME, ORIGIN_NAME, readOrigin, writeOrigin } from './home-files.js';
 import { HOME_LOCK_NAME } from './home-lock.js';
 import { OPEN_FILE_NAME } from './open-file.js';
@@ -26,7 +27,7 @@ interface HomeNode {
  * The files at the top of a home folder, with their drafts. The topology comes last, so that an interrupted deletion
  * can be repeated.
  */
-const FILES = withDrafts([CACHE_FILE_NAME, OPEN_FILE_NAME, TOPOLOGY_NAME]);
+const FILES = withDrafts([CACHE_FILE_NAME, OPEN_FILE_NAME, PENDING_MEMBER_NAME, TOPOLOGY_NAME]);
 
 function withDrafts(names: readonly string[]): readonly string[] {
   return names.flatMap((name) => [`${name}.new`, name]);
@@ -39,8 +40,8 @@ export function wasStarted(fs: Fs, home: string, { name }: Pick<HomeNode, 'name'
 }
 
 /**
- * If no node has been started, the topology file counts as the playground's own only if it is alone and has the
- * playground's layout.
+ * If no node has been started and no adoption is pending, the topology file counts as the playground's own only if it
+ * is alone and has the playground's layout.
  * @throws NokvError NOKV_INVALID otherwise
  */
 export function mustBeHome(fs: Fs, home: string, nodes: readonly HomeNode[]): void {
@@ -48,6 +49,7 @@ export function mustBeHome(fs: Fs, home: string, nodes: readonly HomeNode[]): vo
   const hasOwnLayout = ({ name, workdir }: HomeNode): boolean =>
     pathSeenFrom(home, workdir) === fs.join(home, name, 'data');
   if (nodes.some((node) => wasStarted(fs, home, node))) return;
+  if (isAdoptionPending(home)) return;
   if (nodes.every(hasOwnLayout) && fs.list(home).every(isOwn)) return;
   const message = `Cannot delete ${home}: "nokv cluster up" has started no node there`;
   throw new NokvError('NOKV_INVALID', message, {
@@ -112,6 +114,10 @@ export function removeCluster(fs: Fs, home: string, nodes: readonly HomeNode[]):
     const names = keptFolders.map(({ name }) => name);
     if (isOriginKept) writeOrigin(home, { nodes: names, settings: {}, created, initialized: {} });
     files = withDrafts([CACHE_FILE_NAME, OPEN_FILE_NAME, ...(isOriginKept ? [] : [ORIGIN_NAME]), COMPLETED_NAME]);
+  } else {
+    // A migration creates the folders of its stores before it starts them.
+    const folders = nodes.map(({ name }) => fs.join(home, name));
+    for (const folder of folders) if (fs.lstat(folder)?.isDirectory === true) removeIfEmpty(folder);
   }
   for (const name of files) removeTree(fs.join(home, name));
 }
